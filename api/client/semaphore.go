@@ -32,8 +32,9 @@ type semaphoreState struct {
 // status 409. While no slot is held, the next client may choose a different n. A slot's
 // Fence is greater than that of every slot released or lost earlier.
 //
-// A slot becomes free as soon as its session ends, with no lock-delay. The session
-// therefore has no checks and can expire only by its TTL, which the holder can track.
+// A slot becomes free as soon as its session ends, with no lock-delay. A failed
+// health check could end the session before the holder notices, so the session has no
+// checks. It expires only by its TTL, which the holder can track.
 func (c *Client) Semaphore(ctx context.Context, prefix string, n int, o LockOptions) (*Lock, error) {
 	prefix = strings.TrimSuffix(prefix, "/") + "/"
 	if n < 1 {
@@ -90,8 +91,8 @@ func (s *semaphore) read(ctx context.Context, o QueryOptions) (state semaphoreSt
 }
 
 // decodeState decodes .lock and removes holders whose sessions have ended. If .lock was
-// overwritten, the holders are unknown, and the semaphore is reset once there is no
-// other live session that could hold a slot.
+// overwritten with an invalid value, the holders are unknown. That is an error while
+// any other session is alive, because it may hold a slot. Otherwise the state is reset.
 func (s *semaphore) decodeState(lock *kv.Entry, alive map[string]bool) (state semaphoreState, err error) {
 	corrupt := json.Unmarshal(lock.Value, &state) != nil || state.Limit < 1
 	others := len(alive)
@@ -99,7 +100,7 @@ func (s *semaphore) decodeState(lock *kv.Entry, alive map[string]bool) (state se
 		others--
 	}
 	switch {
-	case lock.Flags != semaphoreFlags && (lock.Flags != 0 || lock.Session != ""):
+	case lock.Flags != semaphoreFlags && (lock.Flags != 0 || lock.Session != ""): // a plain write has no flags or session, and counts as an overwrite
 		return state, conflictError(lock.Key, "is used for something other than a semaphore")
 	case corrupt && others > 0:
 		return state, conflictError(lock.Key, "was overwritten, so the slot holders are unknown")
@@ -171,7 +172,8 @@ func (s *semaphore) watch(l *Lock, index uint64) {
 	}
 }
 
-// release releases the slot and reports whether it was held.
+// release releases the slot and reports whether it was held. It rereads .lock after
+// each check-and-set, and deletes the session's key once .lock no longer lists it.
 func (s *semaphore) release(ctx context.Context) (held bool, err error) {
 	for {
 		state, modifyIndex, _, _, err := s.read(ctx, QueryOptions{Consistency: Consistent})

@@ -12,13 +12,15 @@ import (
 // Schema maps JSON names to the selectable fields of a T.
 type Schema[T any] map[string]Field[T]
 
-// Field is a selectable field of a T. It compiles a match into a test. The first depth
-// segments of the match's selector identify this field. Create fields with Text and the
-// other constructors in this package.
+// Field is a selectable field of a T. Create fields with Text and the other
+// constructors in this package.
+//
+// Internally, a Field compiles one comparison, such as Service.Port == 80, into a
+// predicate. m.path[:depth] names this field, and the rest of the path selects within it.
 type Field[T any] func(m *match, depth int) (test[T], error)
 
-// test is a compiled subexpression. The in parameter is the scope of the enclosing
-// quantifiers, or nil.
+// test is a compiled subexpression. Its first argument holds the variables of the
+// enclosing quantifiers ("any" and "all"), and is nil outside them.
 type test[T any] = func(in *scope, v T) bool
 
 // New parses and compiles an expression into a predicate. Any error is an *Error.
@@ -33,39 +35,39 @@ func New[T any](text string, fields Schema[T]) (func(T) bool, error) {
 // Compile compiles an expression over the given fields into a predicate that is safe
 // for concurrent use. Any error is an *Error.
 func Compile[T any](e *Expression, fields Schema[T]) (func(T) bool, error) {
-	ok, err := compile(e.root, fields, nil)
-	return func(v T) bool { return ok(nil, v) }, err
+	pred, err := compile(e.root, fields, nil)
+	return func(v T) bool { return pred(nil, v) }, err
 }
 
 func compile[T any](n node, fields Schema[T], bound *binding) (test[T], error) {
 	switch n := n.(type) {
 	case negation:
-		ok, err := compile(n.operand, fields, bound)
-		return func(in *scope, v T) bool { return !ok(in, v) }, err
+		pred, err := compile(n.operand, fields, bound)
+		return func(in *scope, v T) bool { return !pred(in, v) }, err
 	case orExpr:
 		list, err := compileAll(n, fields, bound)
 		return func(in *scope, v T) bool {
-			return slices.ContainsFunc(list, func(ok test[T]) bool { return ok(in, v) })
+			return slices.ContainsFunc(list, func(pred test[T]) bool { return pred(in, v) })
 		}, err
 	case andExpr:
 		list, err := compileAll(n, fields, bound)
 		return func(in *scope, v T) bool {
-			return !slices.ContainsFunc(list, func(ok test[T]) bool { return !ok(in, v) })
+			return !slices.ContainsFunc(list, func(pred test[T]) bool { return !pred(in, v) })
 		}, err
 	case *quantifier:
 		collection := *n.collection
 		collection.compileBody = bodyCompiler(n, fields, bound)
-		ok, err := compile(&collection, fields, bound)
+		pred, err := compile(&collection, fields, bound)
 		return func(in *scope, v T) bool {
 			if in == nil {
 				in = &scope{root: v}
 			}
-			return ok(in, v)
+			return pred(in, v)
 		}, err
 	}
 	m := n.(*match)
-	if ok, err := compileBound[T](m, bound); ok != nil || err != nil {
-		return ok, err
+	if pred, err := compileBound[T](m, bound); pred != nil || err != nil {
+		return pred, err
 	}
 	return fields.compile(m, 0)
 }
@@ -132,11 +134,11 @@ func Texts[T any](get func(T) []string) Field[T] {
 }
 
 func (m *match) compileStringList() (func([]string) bool, error) {
-	ok := func(list []string) bool { return slices.Contains(list, m.value) }
+	pred := func(list []string) bool { return slices.Contains(list, m.value) }
 	if m.op == opIsEmpty {
-		ok = func(list []string) bool { return len(list) == 0 }
+		pred = func(list []string) bool { return len(list) == 0 }
 	}
-	return ok, m.requireOp("a list", opContains, opIsEmpty)
+	return pred, m.requireOp("a list", opContains, opIsEmpty)
 }
 
 // elements adapts a list getter to return an iterator over the list.
@@ -155,16 +157,16 @@ func leaf[T, V any](get func(T) V, compile func(*match) (func(V) bool, error)) F
 		if m.op == opQuantify {
 			return nil, &Error{m.path[0].pos, fmt.Sprintf("expected a list or a map: %s has no elements", joinPath(m.path))}
 		}
-		ok, err := compile(m)
-		return func(_ *scope, v T) bool { return ok(get(v)) != m.negated }, err
+		pred, err := compile(m)
+		return func(_ *scope, v T) bool { return pred(get(v)) != m.negated }, err
 	}
 }
 
 // Struct returns a field that has fields of its own.
 func Struct[T, S any](get func(T) S, fields Schema[S]) Field[T] {
 	return func(m *match, depth int) (test[T], error) {
-		ok, err := fields.compile(m, depth)
-		return func(in *scope, v T) bool { return ok(in, get(v)) }, err
+		pred, err := fields.compile(m, depth)
+		return func(in *scope, v T) bool { return pred(in, get(v)) }, err
 	}
 }
 
@@ -174,9 +176,9 @@ func Each[T, S any](get func(T) []S, fields Schema[S]) Field[T] {
 	return func(m *match, depth int) (test[T], error) {
 		switch {
 		case depth < len(m.path):
-			ok, err := fields.compile(m, depth)
+			pred, err := fields.compile(m, depth)
 			return func(in *scope, v T) bool {
-				return slices.ContainsFunc(get(v), func(s S) bool { return ok(in, s) })
+				return slices.ContainsFunc(get(v), func(s S) bool { return pred(in, s) })
 			}, err
 		case m.op == opQuantify:
 			return quantify(m, elements(get), Number(identityInt), fields.compile, false)
@@ -185,19 +187,19 @@ func Each[T, S any](get func(T) []S, fields Schema[S]) Field[T] {
 	}
 }
 
-// Map returns a field that contains a map. value describes the values of the
-// map, as in Map(meta, Text(Itself)).
+// Map returns a field that holds a map. The value argument describes the map's values;
+// for strings, pass Text(Itself).
 func Map[T, V any](get func(T) map[string]V, value Field[V]) Field[T] {
 	return func(m *match, depth int) (test[T], error) {
 		if depth == len(m.path) {
 			return compileWholeMap(m, get, value)
 		}
 		key := m.path[depth].name
-		ok, err := value(m, depth+1)
-		ifMissing := (m.op == opIsEmpty) != m.negated
+		pred, err := value(m, depth+1)
+		ifMissing := (m.op == opIsEmpty) != m.negated // a missing key satisfies only "is empty", before negation
 		return func(in *scope, v T) bool {
 			if value, exists := get(v)[key]; exists {
-				return ok(in, value)
+				return pred(in, value)
 			}
 			return ifMissing
 		}, err
@@ -211,8 +213,8 @@ func Sparse[T, V any](get func(T) map[string]V, keys []string, value Field[V]) F
 	fields := Schema[T]{}
 	for _, key := range keys {
 		fields[key] = func(m *match, depth int) (test[T], error) {
-			ok, err := value(m, depth)
-			return func(in *scope, v T) bool { return ok(in, get(v)[key]) }, err
+			pred, err := value(m, depth)
+			return func(in *scope, v T) bool { return pred(in, get(v)[key]) }, err
 		}
 	}
 	return func(m *match, depth int) (test[T], error) {

@@ -15,8 +15,9 @@ import (
 
 // listOption collects the flags that modify one list in a token or role.
 type listOption[T any] struct {
-	values, appended []T
-	merge            bool // append values too, instead of replacing the list
+	values   []T  // from -NAME; they replace the list
+	appended []T  // from -append-NAME; they are added to the list
+	merge    bool // from a -merge- flag; values are added instead of replacing the list
 }
 
 // define defines a repeatable flag. If withAppend is true, it also defines
@@ -38,13 +39,13 @@ func (l *listOption[T]) define(fs *flag.FlagSet, withAppend bool, name, usage st
 	}
 }
 
-// apply updates list from the flags. If none were set, list is unchanged. If merge is
-// true, the values are added to list instead of replacing it.
-func (l *listOption[T]) apply(list *[]T, merge bool) error {
+// apply updates list from the flags. If none were set, list is unchanged. If
+// alwaysMerge is true, apply behaves as if the -merge- flag were set.
+func (l *listOption[T]) apply(list *[]T, alwaysMerge bool) error {
 	if l.values != nil && l.appended != nil {
 		return usageError("cannot combine an option that replaces a list with its -append- form")
 	}
-	if l.values != nil && !merge && !l.merge {
+	if l.values != nil && !alwaysMerge && !l.merge {
 		*list = nil
 	}
 	for _, v := range slices.Concat(l.values, l.appended) {
@@ -92,7 +93,7 @@ func grantFlags(fs *flag.FlagSet, withAppend bool) *grantOptions {
 	return o
 }
 
-func (o *grantOptions) apply(ctx context.Context, c *invocation, g *client.Grants, merge bool) error {
+func (o *grantOptions) apply(ctx context.Context, c *invocation, g *client.Grants, alwaysMerge bool) error {
 	if t := &o.templates; o.variables.Name != "" {
 		switch {
 		case len(t.values)+len(t.appended) != 1:
@@ -104,8 +105,8 @@ func (o *grantOptions) apply(ctx context.Context, c *invocation, g *client.Grant
 		}
 	}
 	err := cmp.Or(
-		o.policies.apply(&g.Policies, merge), o.services.apply(&g.ServiceIdentities, merge),
-		o.nodes.apply(&g.NodeIdentities, merge), o.templates.apply(&g.TemplatedPolicies, merge),
+		o.policies.apply(&g.Policies, alwaysMerge), o.services.apply(&g.ServiceIdentities, alwaysMerge),
+		o.nodes.apply(&g.NodeIdentities, alwaysMerge), o.templates.apply(&g.TemplatedPolicies, alwaysMerge),
 	)
 	if err != nil {
 		return err

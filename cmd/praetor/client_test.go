@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// These tests cover a client agent's behavior when its servers or other agents are
-// unavailable.
+// These tests cover how an agent behaves when its servers are unavailable, when it
+// meets another cluster or datacenter, and when it has lost its node ID.
 
 func startClient(t *testing.T, join string, extraArgs ...string) *agentProcess {
 	t.Helper()
@@ -33,7 +33,7 @@ func TestClientSwitchesToAnotherServer(t *testing.T) {
 			if err != nil || resp.status != 200 {
 				return fmt.Sprint("write through the client failed: ", err, resp)
 			}
-			if strings.Contains(resp.body, "closed Body") {
+			if strings.Contains(resp.body, "closed Body") { // net/http's error for a request body that is read after Close
 				t.Fatal(resp.body)
 			}
 			return ""

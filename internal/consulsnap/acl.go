@@ -24,7 +24,7 @@ func (r *reader) readACL() {
 			}
 		}
 	}
-	if len(acl.All[*acl.Token](r.state.ACL, nil)) > 1 { // the cluster has already been bootstrapped
+	if len(acl.All[*acl.Token](r.state.ACL, nil)) > 1 { // any token besides the anonymous one implies a bootstrap
 		r.state.ACL.Bootstrap = r.index
 		r.chooseBootstrapToken()
 	}
@@ -50,7 +50,7 @@ func (r *reader) chooseBootstrapToken() {
 	}
 	slices.SortStableFunc(tokens, func(a, b *acl.Token) int { return a.CreateTime.Compare(b.CreateTime) })
 	global := slices.IndexFunc(tokens, func(t *acl.Token) bool { return !t.Local })
-	s.First = tokens[max(global, 0)].AccessorID
+	s.First = tokens[max(global, 0)].AccessorID // the oldest token if none is global
 }
 
 // storeRow stores a row and reports whether it was valid.
@@ -65,7 +65,8 @@ func (r *reader) storeRow(op acl.Op, row acl.Row) bool {
 }
 
 // decodeInto fills a struct whose fields have the same names as Consul's. It first
-// deletes from f the fields that Consul and Praetor encode differently.
+// deletes from f the fields that Consul and Praetor encode differently, so callers must
+// read those beforehand.
 func (f fields) decodeInto(v any) {
 	for _, name := range []string{"Hash", "CreateTime", "ExpirationTime", "MaxTokenTTL"} {
 		delete(f, name)
@@ -80,7 +81,9 @@ func (r *reader) readPolicy(f fields) {
 	if builtIn := acl.Get[*acl.Policy](r.state.ACL, p.ID, nil); builtIn != nil {
 		p.Rules, op = builtIn.Rules, acl.OpUpdate
 	}
-	if _, err := acl.Parse("", p.Rules); err != nil { // dropping the policy could give its tokens more access
+	// Replace invalid rules with deny-all and keep the original as a comment. Dropping
+	// the policy would drop its deny rules, which could give its tokens more access.
+	if _, err := acl.Parse("", p.Rules); err != nil {
 		r.note(p.Name, "ACL policy denies everything until its rules are fixed: %v", err)
 		p.Rules = acl.RulesForAllResources(acl.Deny) + "# " + strings.ReplaceAll(p.Rules, "\n", "\n# ")
 	}
@@ -106,7 +109,10 @@ func (r *reader) readMethod(f fields) {
 	}
 	// Import the method even if it cannot work, to preserve its binding rules and
 	// tokens.
-	if err := login.Check(m.Type, m.Config); r.storeRow(acl.OpCreate, m) && err != nil {
+	if !r.storeRow(acl.OpCreate, m) {
+		return
+	}
+	if err := login.Check(m.Type, m.Config); err != nil {
 		r.note(m.Name, "ACL auth method does not work as in Consul until it is updated: %v", err)
 	}
 }

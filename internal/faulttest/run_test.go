@@ -37,7 +37,8 @@ type violation struct {
 	detail    string
 }
 
-// A run is the execution of one seed. It records the timeline and the first violation.
+// A run is the execution of one seed. It records the timeline and the violation that
+// ended it.
 type run struct {
 	layout
 	seed      uint64
@@ -49,10 +50,10 @@ type run struct {
 	abort context.CancelFunc
 
 	mu             sync.Mutex
-	schedule       []string  // log of the operator's actions
+	schedule       []string  // the faults and other actions so far, for the failure report
 	injected       []string  // names of the faults injected so far
 	stableSince    time.Time // when the cluster last became healthy; zero during a fault
-	rollbackSeq    int       // odd while a restore or a recovery may discard writes
+	rollbackSeq    int       // incremented when allowRollback starts and ends, so odd while it runs
 	postconditions []*postcondition
 	failure        *failure
 }
@@ -90,7 +91,8 @@ func (r *run) locked(f func()) {
 	f()
 }
 
-// report records a violation and ends the run.
+// report records a violation and ends the run, unless the violation is a known
+// transient failure.
 func (r *run) report(v violation, trace []string) {
 	r.locked(func() {
 		if r.ctx.Err() != nil {
@@ -120,7 +122,8 @@ func (r *run) hasInjected(fault string) (found bool) {
 func (r *run) markUnstable() { r.locked(func() { r.stableSince = time.Time{} }) }
 
 // allowRollback runs f, which may legitimately discard recent writes. Workloads that
-// overlap f are not checked, but earlier postconditions must still hold.
+// overlap f are not checked. The postconditions of workloads that finished before f
+// must still hold.
 func (r *run) allowRollback(f func()) {
 	r.locked(func() { r.rollbackSeq++ })
 	defer r.locked(func() { r.rollbackSeq++ })

@@ -20,7 +20,7 @@ func TestLegacyRestoreIsAtomicOnEveryServer(t *testing.T) {
 	g.put(l, "changed", "1")
 	g.advance(time.Second)
 	saved := savedState(t, l.View())
-	before := keysAndNodes(l.View())
+	atBackup := keysAndNodes(l.View())
 	g.mustApply(l, deleteKey("gone"))
 	g.put(l, "changed", "2")
 	g.put(l, "new", "2")
@@ -31,17 +31,17 @@ func TestLegacyRestoreIsAtomicOnEveryServer(t *testing.T) {
 		l.View().KV.Get(key, radix.NewWaiter(func() { woken = append(woken, key) }))
 	}
 	cmds := legacyRestoreCommands(saved)
-	old := keysAndNodes(l.View())
+	beforeRestore := keysAndNodes(l.View())
 	for _, cmd := range cmds[:len(cmds)-1] {
 		g.mustApply(g.follower(), cmd)
 	}
-	if d := gocmp.Diff(old, keysAndNodes(l.View())); d != "" || len(woken) > 0 {
+	if d := gocmp.Diff(beforeRestore, keysAndNodes(l.View())); d != "" || len(woken) > 0 {
 		t.Fatalf("before the last entry: woke watchers of %v, want none; state diff: %s", woken, d)
 	}
 	res := g.mustApply(g.follower(), cmds[len(cmds)-1])
 	g.advance(time.Second)
 	for _, n := range g.nodes {
-		if d := gocmp.Diff(before, keysAndNodes(n.View())); d != "" {
+		if d := gocmp.Diff(atBackup, keysAndNodes(n.View())); d != "" {
 			t.Errorf("%s: %s", n.cfg.Name, d)
 		}
 	}
@@ -129,9 +129,9 @@ func TestRestoreIsAtomicOnEveryServer(t *testing.T) {
 	}
 }
 
-// The restore is proposed once the leader has loaded the backup, and other writes
-// continue until then. A follower that loads more slowly stops applying entries until
-// it has loaded the backup too.
+// A restore fails until the leader has loaded the uploaded backup into memory, and other
+// writes continue meanwhile. A follower that loads more slowly stops applying entries
+// until it has loaded the backup too.
 func TestWritesContinueWhileBackupLoads(t *testing.T) {
 	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()

@@ -373,7 +373,7 @@ func (c *Checkers) Ticked(a Agent, now time.Duration) {
 
 // Traced is called for each gossip step that an agent writes to its trace.
 func (c *Checkers) Traced(h Host, e *swim.TraceEvent) {
-	c.deaths.traced(h, e)
+	c.deaths.checkAccusers(h, e)
 	if a := h.Agent(); a != nil && c.IsStrict() {
 		c.periods.traced(a, e)
 	}

@@ -41,7 +41,7 @@ const (
 type detectedFailure struct {
 	name        string
 	incarnation swim.Incarnation
-	packetsLeft int // how many more may be sent without this update
+	packetsLeft int // packets that the agent may still send before it must gossip the failure
 }
 
 // gossipWithinPackets is the number of packets within which a failure must be gossiped.
@@ -59,8 +59,8 @@ func (c *deathChecker) News(a Agent, subject Host, e swim.Event) {
 	prev, known := c.gossip.lastReport(a, subject.Name())
 	switch *c.causes.of(a) {
 	case Time:
-		// A joining agent also learns of dead members this way, and need not gossip
-		// them.
+		// Count only members that were last known to be alive. A joining agent also
+		// reports members that were already dead, and need not gossip those.
 		if known && prev.state == swim.Alive {
 			unreported := c.unreported.of(a)
 			*unreported = append(*unreported, detectedFailure{e.Member.Name, e.Member.Incarnation, gossipWithinPackets})
@@ -75,15 +75,15 @@ func (c *deathChecker) News(a Agent, subject Host, e swim.Event) {
 	}
 }
 
-// falsePositiveWindow is how long after a fault a member may still be declared dead, or
-// declare others dead. It has time to refute, but the messages between it and the
-// others may be late or lost.
+// falsePositiveWindow is how long after its fault ends a member may still be wrongly
+// declared dead, or wrongly declare others dead. A suspicion that began during the fault
+// can still expire if the refutation is late or lost.
 const falsePositiveWindow = 15 * time.Second
 
 // checkFalsePositive checks that an agent declares a running member dead only if one of
-// the two recently had a fault, or the network is worse than in random runs. A third
-// member's faults are no justification. False positives matter because a node that the
-// leader declares dead loses its sessions.
+// the two recently had a fault, or the network is worse than gossip is designed to
+// tolerate. A third member's faults are no justification. False positives matter because
+// a node that the leader declares dead loses its sessions.
 func (c *deathChecker) checkFalsePositive(a Agent, subject Host) {
 	if subject.Agent() == nil {
 		return
@@ -129,10 +129,10 @@ func containsUpdate(message []byte, state swim.State, name string) bool {
 	return false
 }
 
-// traced checks that "only independent suspicions" shorten the time to refute
+// checkAccusers checks that "only independent suspicions" shorten the time to refute
 // (lifeguard IV-B). The trace event for a failed member lists its accusers, which must
 // be distinct.
-func (c *deathChecker) traced(h Host, e *swim.TraceEvent) {
+func (c *deathChecker) checkAccusers(h Host, e *swim.TraceEvent) {
 	for i, name := range e.Accusers {
 		if name != "" && slices.Contains(e.Accusers[:i], name) {
 			c.Fail(ruleAccuser, hostNames(h), "%s reports: %s", h.Name(), e.What)

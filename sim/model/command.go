@@ -120,8 +120,8 @@ func enclose(open string, parts []string, end string) string {
 	return open + strings.Join(parts, " ") + end
 }
 
-// Restore returns the commands that restore a backup, split into chunks of chunkSize
-// bytes.
+// Restore returns the commands that upload a backup in chunks of chunkSize bytes and
+// then restore it.
 func Restore(id uint64, backup []byte, chunkSize int) (commands [][]byte) {
 	for offset := 0; offset < len(backup); offset += chunkSize {
 		commands = append(commands, state.BackupChunkCommand(id, uint64(offset), backup[offset:min(offset+chunkSize, len(backup))]))

@@ -60,22 +60,26 @@ func (r *randomScenario) addLockClients(rng, faultRNG *rand.Rand) {
 	r.line("lockers %d keys=%d think=%dms ttl=%ds delay=%ds%s", n, keys, think, ttl, delay, r.addLockFaults(faultRNG))
 }
 
-// addLongFault adds an unusually long fault to some runs. It lasts until all members
-// have declared each other failed and stopped gossiping to each other, until another
-// server has replaced a failed one, or until tombstones are reaped. addLongFault
-// returns the time at which the faults end.
+// addLongFault adds one of three unusually long phases to some runs:
+//
+//   - a partition that lasts until the halves have declared each other failed and
+//     stopped gossiping to each other;
+//   - a server that stays failed until a new server has replaced it;
+//   - an idle period that lasts until tombstones are reaped, followed by a leader crash.
+//
+// It returns the time at which the faults end.
 func (r *randomScenario) addLongFault(rng *rand.Rand) time.Duration {
-	duration := kernel.Uniform(rng, 60*time.Second, 60*time.Second)
+	duration := kernel.Uniform(rng, 60*time.Second, 60*time.Second) // 60s to 120s
 	switch choice := rng.IntN(8); {
 	case choice == 0 && r.focus == SWIM:
 		r.line("at %v partition halves", faultsEnd)
-		// Heal all links. If only the links within a quorum healed, reconnecting would
-		// depend on one of many members picking the right one of many peers.
+		// Heal all links, not only those within a quorum. Members retry failed peers at
+		// random, so they could take very long to find the few that are reachable.
 		r.line("at %v heal", faultsEnd+duration)
 	case choice == 0 && r.focus == Catalog && r.membershipChanges == 0:
 		r.line("at %v heal", faultsEnd)
 		r.line("restart all")
-		r.line("binary n%d speaks=older", 1+rng.IntN(r.servers))
+		r.line("binary n%d speaks=older", 1+rng.IntN(r.servers)) // the others reject its gossip, so it appears failed
 		r.line("wait 30s")
 		r.line("server n%d joins all%s", r.servers+1, r.serverArgs)
 	case choice == 1 && (r.focus == All || r.focus == KV) && rng.IntN(4) == 0:
@@ -91,9 +95,9 @@ func (r *randomScenario) addLongFault(rng *rand.Rand) time.Duration {
 	return faultsEnd + duration
 }
 
-// addCalmPhase adds a final phase without other faults to some runs. In one variant
-// services change, and no fault can excuse a wrong lookup result. In the other a single
-// agent fails, and no other fault can mask a bug in detecting that.
+// addCalmPhase adds a final phase without other faults to some runs. The
+// checkers relax some rules during faults, so this phase is checked more strictly. It
+// tests either lookups while services change, or the detection of one failed agent.
 func (r *randomScenario) addCalmPhase(rng *rand.Rand) {
 	choice := rng.IntN(10)
 	switch {

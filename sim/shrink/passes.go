@@ -8,8 +8,8 @@ import (
 	"praetor/sim/world"
 )
 
-// shrink runs the coarse passes in two orders, each starting from the original
-// scenario: lines first, and cluster size first. It continues with the smaller result,
+// shrink runs the coarse passes twice, each time on the original scenario: once dropping
+// lines before hosts, and once hosts before lines. It continues with the smaller result,
 // trying more and more seeds until the scenario is small or most of the time has been
 // used. Finally it repeats all passes until none makes progress.
 func (s *shrinker) shrink() {
@@ -23,7 +23,7 @@ func (s *shrinker) shrink() {
 		}
 		s.lines, s.failure, s.seed, s.keepRates = original.lines, original.fail, original.seed, false
 		s.minSeeds = 1
-		s.stopBefore(end, remaining-time.Duration(i+1)*remaining/4)
+		s.stopBefore(end, remaining-time.Duration(i+1)*remaining/4) // each order gets a quarter of the time
 		s.repeat(passes, 0.2)
 		s.repeatFine(0.2)
 		if current := s.checkpoint(); current.excess < best.excess || i == 0 {
@@ -103,8 +103,8 @@ func (s *shrinker) repeatFine(minGain float64) {
 
 // dropAtRandom drops a random half, quarter, or eighth of the lines after the setup.
 // Sometimes a failure depends on timing that every line affects, so that no single line
-// can be dropped but many can be dropped together. The pass needs many runs, so it is
-// used only when candidates get several seeds.
+// can be dropped but many can be dropped together. The pass needs many runs, so it
+// does nothing until shrink has raised minSeeds above 1.
 func (s *shrinker) dropAtRandom() {
 	rng := kernel.Stream(s.seed, "drop at random")
 	for progressed := s.minSeeds > 1; progressed; {
@@ -113,7 +113,7 @@ func (s *shrinker) dropAtRandom() {
 		for i := range candidates {
 			candidates[i] = slices.Clone(s.lines[:setup])
 			for _, line := range s.lines[setup:] {
-				if rng.IntN(2<<(i%3)) > 0 {
+				if rng.IntN(2<<(i%3)) > 0 { // drop one line in 2, 4 or 8
 					candidates[i] = append(candidates[i], line)
 				}
 			}
