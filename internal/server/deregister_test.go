@@ -129,3 +129,23 @@ func TestTransactionCannotDeleteNodeWithTimedSession(t *testing.T) {
 		t.Errorf("ext is %s, want absent", got)
 	}
 }
+
+// A node that is absent from gossip for longer than ReapAfter stays in the catalog for
+// as long as its timed session is renewed.
+func TestNodeUnknownToGossipKeepsTimedSession(t *testing.T) {
+	g := newGroup(t, 1, func(_ int, c *Config) { c.Bootstrap, c.Gossip.ReapAfter = true, time.Minute })
+	g.mustApply(g.leader(), state.RegisterCommand(catalog.Registration{
+		Node:   catalog.Node{ID: "id-9", Node: "lost", Address: "10.9.9.9"},
+		Checks: []catalog.Check{serfHealthCheck("lost", catalog.Passing, "")},
+	}))
+	g.createSession(g.leader(), timedSession("lost"))
+	for end := g.now + 5*time.Minute; g.now < end; {
+		g.renew(g.leader(), "timed")
+		g.advance(sessionTTL / 2)
+		if !g.sessionExists("timed") {
+			t.Fatalf("session ended at %v, although it was renewed within its TTL", g.now)
+		}
+	}
+	g.waitUntil("the session ends", 2*sessionTTL+10*time.Second, func() bool { return !g.sessionExists("timed") })
+	g.waitUntil("the node is deregistered", time.Second, func() bool { return nodeStatus(g.leader(), "lost") == "absent" })
+}

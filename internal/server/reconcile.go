@@ -131,7 +131,7 @@ func (s *Server) reconcileUnknown(now time.Duration, node *catalog.Node) []byte 
 	case now-since >= s.cfg.Gossip.ReapAfter:
 		delete(s.duties.unknownSince, node.Node)
 		s.trace(now, "catalog: deregistering %s because it has been absent from gossip for %v", node.Node, now-since)
-		return state.DeregisterCommand(catalog.Deregistration{Node: node.Node})
+		return s.removalCommand(now, node)
 	}
 	return s.reconcileHealth(now, node, catalog.Critical, outputUnknown)
 }
