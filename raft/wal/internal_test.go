@@ -26,6 +26,22 @@ func TestChangeRoundTrip(t *testing.T) {
 	}
 }
 
+// A configuration that raft accepts but a snapshot cannot hold would prevent log
+// compaction.
+func TestSnapshotHoldsEveryValidPeer(t *testing.T) {
+	for n := 1; n <= 1024; n++ {
+		long := string(make([]byte, n))
+		for _, p := range []raft.Peer{{ID: raft.NodeID(long), Addr: "a"}, {ID: "n1", Addr: long}} {
+			meta := raft.SnapshotMeta{Index: 1, Term: 1, Config: raft.Configuration{Voters: []raft.Peer{p}}}
+			_, _, writeErr := appendSnapshotHeader(nil, meta)
+			_, readErr := decodeMeta(appendMeta(nil, meta))
+			if valid := meta.Config.Validate() == nil; valid != (writeErr == nil) || valid != (readErr == nil) {
+				t.Fatalf("%d-byte ID, %d-byte address: valid = %v, but write = %v and read = %v", len(p.ID), len(p.Addr), valid, writeErr, readErr)
+			}
+		}
+	}
+}
+
 // tornOracle is a slow reference implementation of isTorn. It reports whether payload
 // could result from writing only some sectors of a record over zeros, with one sector
 // possibly written in part. All that is known about the intended payload is its end
@@ -138,7 +154,7 @@ func TestOversizedWriteChangesNothing(t *testing.T) {
 func TestChangeMaxSizeIsUpperBound(t *testing.T) {
 	largest := raft.Entry{Index: math.MaxUint64 - 1, Term: math.MaxUint64, Kind: 255, Data: make([]byte, 1<<14)}
 	c := change{
-		hard:    &raft.HardState{Cluster: math.MaxUint64, Term: math.MaxUint64, Vote: raft.NodeID(make([]byte, maxNameBytes))},
+		hard:    &raft.HardState{Cluster: math.MaxUint64, Term: math.MaxUint64, Vote: raft.NodeID(make([]byte, maxIDBytes))},
 		snap:    &snapshotChange{snap: position{math.MaxUint64, math.MaxUint64}},
 		entries: []raft.Entry{largest, largest},
 	}

@@ -8,8 +8,12 @@ import (
 	"praetor/raft"
 )
 
-// maxNameBytes is the maximum length of a node ID or address.
-const maxNameBytes = 255
+// The maximum lengths of a node ID and an address. They match the limits of
+// raft.Configuration.Validate, so that every valid configuration can be stored.
+const (
+	maxIDBytes   = 255
+	maxAddrBytes = 512
+)
 
 // minEntryBytes is the size of the smallest encoded entry.
 const minEntryBytes = 3
@@ -63,7 +67,7 @@ type snapshotChange struct {
 
 // maxSize returns an upper bound for the size of the encoded change, in bytes.
 func (c change) maxSize() int {
-	n := 2*maxNameBytes + 2*binary.MaxVarintLen64
+	n := 2*maxIDBytes + 2*binary.MaxVarintLen64
 	for _, e := range c.entries {
 		n += len(e.Data) + 2*binary.MaxVarintLen64 + 1
 	}
@@ -135,7 +139,7 @@ func readHard(r *wire.Reader) raft.HardState {
 	return raft.HardState{
 		Cluster: raft.ClusterID(r.Uvarint()),
 		Term:    raft.Term(r.Uvarint()),
-		Vote:    raft.NodeID(r.String(maxNameBytes)),
+		Vote:    raft.NodeID(r.String(maxIDBytes)),
 	}
 }
 
@@ -168,19 +172,17 @@ func decodeMeta(p []byte) (raft.SnapshotMeta, error) {
 	for _, peers := range []*[]raft.Peer{&m.Config.Voters, &m.Config.Learners, &m.Config.Outgoing} {
 		// A peer takes at least 2 bytes: the lengths of its ID and address.
 		for range r.Count(2) {
-			*peers = append(*peers, raft.Peer{ID: raft.NodeID(r.String(maxNameBytes)), Addr: r.String(maxNameBytes)})
+			*peers = append(*peers, raft.Peer{ID: raft.NodeID(r.String(maxIDBytes)), Addr: r.String(maxAddrBytes)})
 		}
 	}
 	return m, r.Close()
 }
 
-// checkNameLengths returns an error for a node ID or address that is too long to be
+// checkLength returns an error for a node ID or address that is too long to be
 // read back.
-func checkNameLengths(names ...string) error {
-	for _, n := range names {
-		if len(n) > maxNameBytes {
-			return fmt.Errorf("name is %d bytes long, limit is %d: %.40q…", len(n), maxNameBytes, n)
-		}
+func checkLength(name string, limit int) error {
+	if len(name) > limit {
+		return fmt.Errorf("name is %d bytes long, limit is %d: %.40q…", len(name), limit, name)
 	}
 	return nil
 }

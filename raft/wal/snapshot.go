@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -53,7 +54,7 @@ func (w *WAL) NewSnapshot(meta raft.SnapshotMeta) (*SnapshotWriter, error) {
 func appendSnapshotHeader(dst []byte, meta raft.SnapshotMeta) ([]byte, checksum, error) {
 	for _, peers := range [][]raft.Peer{meta.Config.Voters, meta.Config.Learners, meta.Config.Outgoing} {
 		for _, p := range peers {
-			if err := checkNameLengths(string(p.ID), p.Addr); err != nil {
+			if err := cmp.Or(checkLength(string(p.ID), maxIDBytes), checkLength(p.Addr, maxAddrBytes)); err != nil {
 				return nil, 0, fmt.Errorf("wal: create a snapshot up to %d: %w", meta.Index, err)
 			}
 		}

@@ -30,7 +30,7 @@ func stateAfter(b base) state {
 // next returns the state after applying c, or an error if c is out of order.
 func (s state) next(c change) (state, error) {
 	if c.hard != nil {
-		if err := checkNameLengths(string(c.hard.Vote)); err != nil {
+		if err := checkLength(string(c.hard.Vote), maxIDBytes); err != nil {
 			return s, err
 		}
 		s.hard = *c.hard
