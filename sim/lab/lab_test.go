@@ -112,7 +112,7 @@ func TestMistakeIsReportedOnceWithLocation(t *testing.T) {
 	if err := c.setUp(root, c.dir); err != nil {
 		t.Fatal(err)
 	}
-	write(t, c.file(c.dir), strings.Replace(solution(t, c.lab), "free && upToDate", "free", 1))
+	write(t, c.file(c.dir), strings.Replace(solution(t, c.lab), "canVote && upToDate", "canVote", 1))
 	if got := mustFailScripts(t, c); strings.Count(got, "\nwant:\n") != 1 || !strings.Contains(got, "election_up_to_date.txt:") {
 		t.Errorf("unexpected output for a vote that ignores the log:\n%s", got)
 	}
