@@ -220,7 +220,7 @@ func FuzzRequest(f *testing.F) {
 	f.Add("PUT", "/v1/txn", `[{"Check":{"Verb":"set","Check":{"Node":"n","CheckID":"c"}}}]`)
 	f.Add("PUT", "/v1/session/create", `{"Node":"n","TTL":"10s"}`)
 	f.Add("POST", "/v1/query", `{"Name":"q","Service":{"Service":"s"}}`)
-	documentedStatuses := []int{200, 400, 404, 405, 409, 413, 500, 503}
+	documentedStatuses := []int{200, 301, 400, 401, 404, 405, 409, 413, 429, 500, 503}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel() // make blocking queries return immediately
 	a := api.New(api.Config{Datacenter: "dc1", Store: apitest.NewStore(), Agent: &apitest.Agent{}})

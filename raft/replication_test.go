@@ -2,6 +2,7 @@ package raft
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 )
 
@@ -119,7 +120,7 @@ func TestAppendsAreLimitedInBytes(t *testing.T) {
 			got = append(got, len(b.Entries))
 		}
 	}
-	if want := []int{2, 1, 1, 1, 1, 1}; len(got) != len(want) || got[0] != 2 || got[1] != 1 {
+	if want := []int{2, 1, 1, 1, 1, 1}; !slices.Equal(got, want) {
 		t.Errorf("batch sizes = %v, want %v", got, want)
 	}
 }

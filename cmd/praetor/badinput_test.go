@@ -250,8 +250,8 @@ func TestAgentRetriesJoinAfterNameConflict(t *testing.T) {
 	original := startSingleServer(t, "-node=holder")
 	ip := reserveAddrs(t, 1)[0]
 	p := startAgent(t, ip, "-node=holder", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir(), "-retry-join="+original.ip, "-retry-interval=1s")
-	p.awaitOutput("the name belongs to node")
-	p.awaitOutput("choose a different name with -node")
+	p.awaitLog("the name belongs to node")
+	p.awaitLog("choose a different name with -node")
 	original.awaitMemberCount(1)
 	original.kill()
 	original.args = append(original.args, "-node=server")

@@ -217,7 +217,7 @@ func TestFollowerCatchesUpFromSnapshot(t *testing.T) {
 	// The leader retains its log for a follower that has responded recently.
 	leader.awaitMembers("", api.MemberFailed, follower.flagValue("node"))
 	writeKeys(t, leader, writes)
-	leader.awaitOutput("compacts up to")
+	leader.awaitLog("compacts up to")
 	follower.run()
 	restarted := time.Now()
 	eventually(t, func() string {
@@ -227,7 +227,7 @@ func TestFollowerCatchesUpFromSnapshot(t *testing.T) {
 		}
 		return ""
 	})
-	follower.awaitOutput("restores snapshot")
+	follower.awaitLog("restores snapshot")
 	t.Logf("caught up with %d writes %v after its start", writes, time.Since(restarted).Round(time.Millisecond))
 }
 

@@ -80,8 +80,11 @@ func TestLogFileAgeSurvivesRestart(t *testing.T) {
 		}
 	}
 	l, err := openLogFile(config.Log{File: dir})
-	if err != nil || !l.started.Equal(started) {
-		t.Errorf("started = %v, want %v (%v)", l.started, started, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !l.started.Equal(started) {
+		t.Errorf("started = %v, want %v", l.started, started)
 	}
 }
 

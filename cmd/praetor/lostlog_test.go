@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 )
 
@@ -16,17 +15,6 @@ func (p *agentProcess) deleteLog() {
 	if err := os.RemoveAll(filepath.Join(p.flagValue("data-dir"), "raft")); err != nil {
 		p.t.Fatal(err)
 	}
-}
-
-// awaitOutput waits until the agent's output contains text.
-func (p *agentProcess) awaitOutput(text string) {
-	p.t.Helper()
-	eventually(p.t, func() string {
-		if strings.Contains(p.out.String(), text) {
-			return ""
-		}
-		return fmt.Sprintf("%s has not logged %q", p.ip, text)
-	})
 }
 
 // awaitValue waits until key has the given value in the server's local state.
@@ -56,7 +44,7 @@ func TestAcknowledgedWriteSurvivesDeletedLog(t *testing.T) {
 	first.kill()
 	second.run()
 	third.run()
-	second.awaitOutput("start the servers that still have their logs")
+	second.awaitLog("start the servers that still have their logs")
 	if resp, err := third.do("GET", "/v1/status/leader", ""); err != nil || len(resp.body) > 3 {
 		t.Errorf("a leader was elected while the only server with the complete log was down: %s %v", resp.body, err)
 	}
@@ -77,8 +65,8 @@ func TestServerWithDeletedLogCatchesUp(t *testing.T) {
 	third.awaitValue("precious", "x")
 	wiped.deleteLog()
 	wiped.run()
-	leader.awaitOutput("which has lost entries that it had acknowledged")
-	wiped.awaitOutput("and may vote")
+	leader.awaitLog("which has lost entries that it had acknowledged")
+	wiped.awaitLog("and may vote")
 	wiped.awaitValue("precious", "x")
 	eventually(t, func() string {
 		resp, err := leader.do("GET", "/v1/operator/autopilot/health", "")

@@ -4,40 +4,70 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"praetor/api"
+	"praetor/internal/local"
 )
 
 // Several clients register and deregister the same service concurrently. The updates to
-// the service's file on disk must not conflict and cause a request to fail.
+// the service's file on disk must not conflict and cause a request to fail, and the
+// file must end up agreeing with the agent.
 func TestConcurrentRegisterAndDeregister(t *testing.T) {
-	a, err := startServer(t, t.TempDir())
+	dir := t.TempDir()
+	a, err := startServer(t, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer a.Stop()
-	var clients sync.WaitGroup
-	for port := range 8 {
-		clients.Go(func() {
-			for range 10 {
-				err := a.services.RegisterService(context.Background(), api.ServiceDefinition{Name: "web", Port: port}, false)
-				if err != nil {
-					t.Errorf("register: %v", err)
-					return
-				}
-				err = a.services.DeregisterService(context.Background(), "web")
+	for range 20 {
+		var clients sync.WaitGroup
+		for port := range 4 {
+			clients.Go(func() {
+				err := a.services.DeregisterService(context.Background(), "web")
 				var missing *api.Error // another client deregistered it first
 				if err != nil && !errors.As(err, &missing) {
 					t.Errorf("deregister: %v", err)
-					return
 				}
-			}
-		})
+			})
+			clients.Go(func() {
+				if err := a.services.RegisterService(context.Background(), api.ServiceDefinition{Name: "web", Port: port}, false); err != nil {
+					t.Errorf("register: %v", err)
+				}
+			})
+		}
+		clients.Wait()
+		var want []int
+		for _, s := range a.services.Services() {
+			want = append(want, s.Port)
+		}
+		if got := storedServicePorts(t, dir); !slices.Equal(got, want) {
+			t.Fatalf("ports in the definition files = %v, but the agent has %v", got, want)
+		}
 	}
-	clients.Wait()
+}
+
+// storedServicePorts returns the port of each service stored in a data directory.
+func storedServicePorts(t *testing.T, dir string) (ports []int) {
+	t.Helper()
+	files, _ := filepath.Glob(filepath.Join(dir, "services", "*"))
+	for _, file := range files {
+		b, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		def, err := local.DecodeService(b)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ports = append(ports, def.Spec.Port)
+	}
+	return ports
 }
 
 // The agent must warn about a service whose name cannot be resolved through DNS.

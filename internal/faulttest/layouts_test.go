@@ -67,9 +67,9 @@ func TestProceduresInChosenLayouts(t *testing.T) {
 				switch {
 				case r.failure == nil:
 				case r.failure.known != nil:
-					t.Skipf("known failure: %s\n%s", r.failure.known.name, r.failureReport())
+					t.Skipf("known failure: %s\n%s", r.failure.known.name, r.failureReport(t))
 				default:
-					t.Error(r.failureReport())
+					t.Error(r.failureReport(t))
 				}
 			})
 		}

@@ -50,10 +50,15 @@ func TestRandomFaults(t *testing.T) {
 			if r.failure == nil {
 				return
 			}
-			if k := r.failure.known; k != nil {
-				t.Skipf("known failure: %s\n%s", k.name, r.failureReport())
+			flags := []string{fmt.Sprintf("-from %d -seeds 1", seed)}
+			if *faultFlag != "" {
+				flags = append(flags, fmt.Sprintf("-fault %q", *faultFlag))
 			}
-			t.Errorf("%s%s", r.failureReport(), map[bool]string{true: fmt.Sprintf(" -fault %q", *faultFlag)}[*faultFlag != ""])
+			report := r.failureReport(t, flags...)
+			if k := r.failure.known; k != nil {
+				t.Skipf("known failure: %s\n%s", k.name, report)
+			}
+			t.Error(report)
 		})
 	}
 }

@@ -56,7 +56,7 @@ func TestRevocation(t *testing.T) {
 					c.inject(in)
 				})
 				if r.failure != nil {
-					t.Error(r.failureReport())
+					t.Error(r.failureReport(t))
 				}
 			})
 		}

@@ -7,10 +7,14 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
+	"testing"
 	"time"
+
+	"praetor/internal/dev/testdepth"
 )
 
 // An invariant is a guarantee that users can rely on.
@@ -155,13 +159,18 @@ func (w logWriter) Write(b []byte) (int, error) {
 	return io.WriteString(w.logs, w.formatLine("    %s %s", w.name, b))
 }
 
-// failureReport describes the run's failure and how to reproduce it.
-func (r *run) failureReport() string {
+// failureReport describes the run's failure and how to reproduce it. flags are any
+// additional flags that the test t needs to select this run.
+func (r *run) failureReport(t *testing.T, flags ...string) string {
 	f := r.failure
+	pattern := "'^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$'"
+	command := strings.Join(append([]string{"go test ./internal/faulttest -run", pattern, "-logs"}, flags...), " ")
+	if testdepth.Full() {
+		command = "PRAETOR_TEST=full " + command
+	}
 	return fmt.Sprintf("seed %d violates %q at %.3fs:\n%s\n\ncluster: %+v\n\nfault schedule:\n%s\n\nthe user's last requests:\n%s\n\n"+
-		"to reproduce with the agents' logs (goroutine scheduling varies, so add -count if it passes):\n"+
-		"  go test ./internal/faulttest -run TestRandomFaults -from %d -seeds 1 -logs",
-		r.seed, f.invariant, f.at.Seconds(), f.detail, r.layout, strings.Join(r.schedule, "\n"), strings.Join(f.trace, "\n"), r.seed)
+		"to reproduce with the agents' logs (goroutine scheduling varies, so add -count if it passes):\n  %s",
+		r.seed, f.invariant, f.at.Seconds(), f.detail, r.layout, strings.Join(r.schedule, "\n"), strings.Join(f.trace, "\n"), command)
 }
 
 // scratchDir creates a directory for the agents' small files. Because they are synced

@@ -71,7 +71,7 @@ func BenchmarkTransaction(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				m := Machine{View: v}
+				m := Machine{View: v, Level: NewestLevel}
 				if _, _, err := m.Apply(entries); err != nil {
 					b.Fatal(err)
 				}
