@@ -70,13 +70,19 @@ func (c *call) endCompression(complete bool) {
 }
 
 // acceptsGzip reports whether the Accept-Encoding header allows gzip. For example,
-// "gzip, br" and "*" do, but "gzip;q=0" does not.
+// "gzip, br" and "*" do, but "gzip;q=0" does not. An entry for gzip overrides the
+// wildcard (RFC 9110, section 12.5.3).
 func acceptsGzip(h http.Header) bool {
+	wildcard := false
 	for coding := range strings.SplitSeq(strings.Join(h.Values("Accept-Encoding"), ","), ",") {
 		name, weight, _ := strings.Cut(strings.ReplaceAll(coding, " ", ""), ";q=")
-		if name == "gzip" || name == "*" {
-			return strings.Trim(weight, "0.") != "" || weight == ""
+		accepted := strings.Trim(weight, "0.") != "" || weight == ""
+		switch name {
+		case "gzip":
+			return accepted
+		case "*":
+			wildcard = accepted
 		}
 	}
-	return false
+	return wildcard
 }

@@ -36,6 +36,9 @@ func TestLongResponsesAreCompressed(t *testing.T) {
 		{"/v1/kv/long/?recurse", "br;q=1.0, gzip;q=0.8", true},
 		{"/v1/kv/long/00?recurse&pretty", "deflate, gzip", true}, // a single chunk
 		{"/v1/kv/long/?recurse", "gzip;q=0, br", false},
+		{"/v1/kv/long/?recurse", "*", true},
+		{"/v1/kv/long/?recurse", "*, gzip;q=0", false},
+		{"/v1/kv/long/?recurse", "*;q=0, gzip", true},
 		{"/v1/kv/long/?recurse", "", false},
 		{"/v1/kv/short", "gzip", false},
 		{"/v1/kv/long/?recurse&index=1", "gzip", false}, // a blocking query

@@ -153,6 +153,11 @@ func TestApplyRejectsInvalidCommands(t *testing.T) {
 	if err := New().Txn().Apply(1, Command{Op: 99}); !errors.Is(err, ErrInvalid) {
 		t.Errorf("an unknown operation: got %v, want ErrInvalid", err)
 	}
+	for _, op := range []Op{OpCreateQuery, OpUpdateQuery} {
+		if err := New().Txn().Apply(1, Command{Op: op}); !errors.Is(err, ErrInvalid) {
+			t.Errorf("operation %d with a nil query: got %v, want ErrInvalid", op, err)
+		}
+	}
 }
 
 func TestNormalizeDoesNotModifyRegistration(t *testing.T) {

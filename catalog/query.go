@@ -165,6 +165,8 @@ func (s *State) Resolve(nameOrID string, w *radix.Waiter) (*Query, uint64, error
 	return q, index, err
 }
 
+var errNilQuery = fmt.Errorf("%w: no query specified", ErrInvalid)
+
 // createQuery stores a new query.
 func (t *Txn) createQuery(q *Query) error {
 	if err := t.checkQuery(q); err != nil {
@@ -183,6 +185,9 @@ func (t *Txn) createQuery(q *Query) error {
 }
 
 func (t *Txn) updateQuery(q *Query) error {
+	if q == nil {
+		return errNilQuery
+	}
 	old, exists := t.queries.Get(foldName(q.ID))
 	if !exists {
 		return ErrNoQuery
@@ -225,7 +230,7 @@ func (t *Txn) EndSession(index uint64, session string) {
 // and replicas must agree. See CompileRegexp.
 func (t *Txn) checkQuery(q *Query) error {
 	if q == nil {
-		return fmt.Errorf("%w: no query specified", ErrInvalid)
+		return errNilQuery
 	}
 	if err := q.Validate(); err != nil {
 		return err

@@ -93,7 +93,9 @@ func (r *Raft) Bootstrap(now time.Duration, cluster ClusterID, c Configuration) 
 		return err
 	}
 	switch {
-	case r.log.last() > 0 || cluster == 0 || r.hard.Newcomer() && r.hard.Cluster != 0:
+	case cluster == 0:
+		return fmt.Errorf("bootstrap %s: %w: the cluster ID must not be 0", r.cfg.ID, ErrConfiguration)
+	case r.log.last() > 0 || r.hard.Newcomer() && r.hard.Cluster != 0:
 		return fmt.Errorf("bootstrap %s for cluster %x: %w", r.cfg.ID, cluster, ErrNotEmpty)
 	case !contains(c.Voters, r.cfg.ID) || c.Joint():
 		return fmt.Errorf("bootstrap %s with %s: %w", r.cfg.ID, c, ErrNotVoter)

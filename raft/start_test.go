@@ -141,7 +141,7 @@ func TestBootstrapErrors(t *testing.T) {
 		want    error
 	}{
 		"a server with a log":          {[]Term{1}, 1, configOf("n1"), ErrNotEmpty},
-		"cluster 0":                    {nil, 0, configOf("n1"), ErrNotEmpty},
+		"cluster 0":                    {nil, 0, configOf("n1"), ErrConfiguration},
 		"a server that is not a voter": {nil, 1, configOf("n2"), ErrNotVoter},
 		"a joint configuration":        {nil, 1, joint, ErrNotVoter},
 		"an empty configuration":       {nil, 1, Configuration{}, ErrConfiguration},

@@ -112,8 +112,8 @@ func (p *pageHandler) watch(ctx context.Context, r *http.Request, position int, 
 	index := queryIndex(query)
 	for ctx.Err() == nil {
 		start := time.Now()
-		result, next, ok := p.runQuery(ctx, r, query, index)
-		if !ok || ctx.Err() != nil {
+		result, next := p.runQuery(ctx, r, query, index)
+		if ctx.Err() != nil {
 			return
 		}
 		result.Ask, result.Index = position, next
@@ -149,10 +149,10 @@ func queryIndex(path string) string {
 
 // runQuery runs a query once on behalf of the browser. If index is set, it blocks until
 // there is a newer result. It returns the index to resume from, or "" if there is none.
-func (p *pageHandler) runQuery(ctx context.Context, r *http.Request, path, index string) (result update, next string, ok bool) {
+func (p *pageHandler) runQuery(ctx context.Context, r *http.Request, path, index string) (result update, next string) {
 	u, err := url.Parse(path)
 	if err != nil {
-		return update{Status: http.StatusBadRequest, Error: err.Error()}, "", true
+		return update{Status: http.StatusBadRequest, Error: err.Error()}, ""
 	}
 	if index != "" {
 		q := u.Query()
@@ -175,9 +175,9 @@ func (p *pageHandler) runQuery(ctx context.Context, r *http.Request, path, index
 	case rec.status == http.StatusNotFound: // a missing item can still be watched
 	default:
 		result.Error = strings.TrimSpace(rec.body.String())
-		return result, "", true
+		return result, ""
 	}
-	return result, h.Get("X-Consul-Index"), true
+	return result, h.Get("X-Consul-Index")
 }
 
 // responseBuffer is an http.ResponseWriter that stores the response in memory.

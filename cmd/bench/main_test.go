@@ -1,6 +1,8 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -11,5 +13,16 @@ func TestPositionalArgumentsAreRejected(t *testing.T) {
 	err := new(bench).run(t.Context(), options{start: true, extraArgs: []string{"kv-put", "-rounds=3"}})
 	if err == nil || !strings.Contains(err.Error(), ": kv-put -rounds=3;") {
 		t.Errorf("run() = %v, want an error that lists the arguments", err)
+	}
+}
+
+func TestFailedStartReturnsErrorAndCleansUp(t *testing.T) {
+	tmp := t.TempDir()
+	t.Setenv("TMPDIR", tmp)
+	if _, err := startCluster(t.Context(), filepath.Join(tmp, "missing")); err == nil {
+		t.Error("startCluster() with a missing program = nil, want an error")
+	}
+	if files, err := os.ReadDir(tmp); err != nil || len(files) > 0 {
+		t.Errorf("temporary files = %v, %v; want none", files, err)
 	}
 }

@@ -71,8 +71,8 @@ func startCluster(ctx context.Context, program string) (c *cluster, err error) {
 // errExited indicates that an agent exited during startup.
 var errExited = errors.New("exited")
 
-func tryStart(ctx context.Context, program string) (c *cluster, err error) {
-	c = &cluster{program: program}
+func tryStart(ctx context.Context, program string) (_ *cluster, err error) {
+	c := &cluster{program: program}
 	if c.dir, err = os.MkdirTemp("", "praetor-bench-"); err != nil {
 		return nil, err
 	}

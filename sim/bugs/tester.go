@@ -103,7 +103,8 @@ func (t *bugTester) testBug(ctx context.Context, b Bug, limit uint64) (Kill, err
 	if err := t.runScenarios(ctx, program, &k); err != nil || k.Scenario != "" || seeds == limit {
 		return k, err
 	}
-	return k, t.searchSeeds(ctx, program, limit, &k)
+	err = t.searchSeeds(ctx, program, limit, &k)
+	return k, err
 }
 
 // runStory runs a bug's story, if it has one. The story must pass without the bug, and

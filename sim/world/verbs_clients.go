@@ -142,7 +142,7 @@ func (r *runner) parseRequest(st scenario.Step, kind history.Kind, via *host) (r
 	case kind.Conditional():
 		req.Want = known.ModifyIndex
 	case st.Verb == "watch":
-		return req, makeBlocking(st, &req, known, via)
+		err = makeBlocking(st, &req, known, via)
 	case st.Named["wait"] != "":
 		req.Past = known.ResponseIndex
 		req.Wait, err = st.Duration("wait", 0)

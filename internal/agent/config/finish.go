@@ -144,16 +144,17 @@ func (b *builder) finishNode(env Environment) (warnings []string, err error) {
 }
 
 func (b *builder) finishJoin(Environment) (warnings []string, err error) {
-	for _, list := range []*[]string{&b.Join.LAN, &b.Join.WAN} {
+	for i, list := range []*[]string{&b.Join.LAN, &b.Join.WAN} {
+		key := []string{"retry_join", "retry_join_wan"}[i]
 		var hosts []string
 		for _, s := range *list {
 			switch {
 			case strings.Contains(s, "provider="):
-				warnings = append(warnings, fmt.Sprintf("retry_join %q is ignored: cloud auto-join is not supported; use an address or a hostname", redactJoin(s)))
+				warnings = append(warnings, fmt.Sprintf("%s %q is ignored: cloud auto-join is not supported; use an address or a hostname", key, redactJoin(s)))
 			case s == "":
-				warnings = append(warnings, "an empty address in retry_join is ignored")
+				warnings = append(warnings, "an empty address in "+key+" is ignored")
 			case strings.ContainsAny(s, " \t\n/{"):
-				return nil, fmt.Errorf("retry_join %q is not a host or host:port", redactJoin(s))
+				return nil, fmt.Errorf("%s %q is not a host or host:port", key, redactJoin(s))
 			default:
 				hosts = append(hosts, s)
 			}

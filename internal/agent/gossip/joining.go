@@ -30,7 +30,8 @@ func readKnownMembers(path string) (k knownMembers, err error) {
 	if err != nil {
 		return knownMembers{}, err
 	}
-	return k, json.Unmarshal(b, &k)
+	err = json.Unmarshal(b, &k)
+	return k, err
 }
 
 func (k knownMembers) write(path string) error {

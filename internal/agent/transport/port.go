@@ -99,18 +99,18 @@ func (p *Port) Run(ctx context.Context) {
 		case p.slots <- struct{}{}:
 			go p.serve(ctx, c)
 		default:
-			p.warnFull(c)
+			p.warnFull(c, cap(p.slots))
 			c.Close()
 		}
 	}
 }
 
-func (p *Port) warnFull(c net.Conn) {
+func (p *Port) warnFull(c net.Conn, maxConns int) {
 	p.mu.Lock()
 	times := p.fullWarning.Count()
 	p.mu.Unlock()
 	if times > 0 {
-		p.log.Warn("server port: too many connections, closing the newest", "limit", cap(p.agentSlots), "from", c.RemoteAddr(), "times", times)
+		p.log.Warn("server port: too many connections, closing the newest", "limit", maxConns, "from", c.RemoteAddr(), "times", times)
 	}
 }
 
@@ -146,7 +146,7 @@ func (p *Port) admit(c net.Conn) (release func(), err error) {
 	case p.agentSlots <- struct{}{}:
 		return func() { <-p.agentSlots }, nil
 	default:
-		p.warnFull(c)
+		p.warnFull(c, cap(p.agentSlots))
 		return func() {}, errors.New("too many agents are connected")
 	}
 }

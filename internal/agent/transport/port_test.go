@@ -1,11 +1,13 @@
 package transport
 
 import (
+	"bufio"
 	"context"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"strings"
 	"testing"
 
 	"praetor/internal/lib/wire"
@@ -50,5 +52,27 @@ func TestFullPortStillAcceptsLeader(t *testing.T) {
 	dialAndSend(wire.AppendFrame(b, server.AppendPeer(nil, server.PeerBody{Raft: &m})))
 	if from := <-received; from != "leader" {
 		t.Errorf("received a message from %q, want leader", from)
+	}
+}
+
+func TestFullPortLogsTotalLimit(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	logs, w := io.Pipe()
+	defer logs.Close()
+	p := NewPort(l, 8, http.NotFoundHandler(), nil, slog.New(slog.NewTextHandler(w, nil)))
+	for range 8 {
+		p.slots <- struct{}{}
+	}
+	go p.Run(t.Context())
+	c, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if line, err := bufio.NewReader(logs).ReadString('\n'); !strings.Contains(line, " limit=8 ") {
+		t.Errorf("logged %q, %v; want a warning with limit=8", line, err)
 	}
 }

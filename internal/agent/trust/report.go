@@ -26,8 +26,8 @@ func (p *Policy) Run(ctx context.Context) {
 		select {
 		case <-recheck:
 			p.recheckConns()
-		case attrs := <-expiry:
-			p.warnAboutExpiry(attrs)
+		case now := <-expiry:
+			p.warnAboutExpiry(now)
 		case <-ctx.Done():
 			return
 		}
