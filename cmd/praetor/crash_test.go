@@ -111,7 +111,7 @@ func (w *kvWriter) run() {
 }
 
 // timeToNextWrite returns the time from since until the next acknowledged write.
-func (w *kvWriter) gap(t testing.TB, since time.Time) (timeToNextWrite time.Duration) {
+func (w *kvWriter) timeToNextWrite(t testing.TB, since time.Time) (gap time.Duration) {
 	t.Helper()
 	eventually(t, func() string {
 		w.mu.Lock()
@@ -120,10 +120,10 @@ func (w *kvWriter) gap(t testing.TB, since time.Time) (timeToNextWrite time.Dura
 		if i == len(w.ackTimes) {
 			return "no write has been accepted"
 		}
-		timeToNextWrite = w.ackTimes[i].Sub(since)
+		gap = w.ackTimes[i].Sub(since)
 		return ""
 	})
-	return timeToNextWrite
+	return gap
 }
 
 // verify stops the writer and checks that each server has every acknowledged
@@ -168,7 +168,7 @@ func TestLeaderKilledRepeatedly(t *testing.T) {
 		leader := awaitLeader(t, ps)
 		killed := time.Now()
 		leader.kill()
-		gaps = append(gaps, w.gap(t, killed))
+		gaps = append(gaps, w.timeToNextWrite(t, killed))
 		leader.run()
 		leader.awaitReady()
 	}
@@ -196,7 +196,7 @@ func TestAllServersKilledAtOnce(t *testing.T) {
 		for _, p := range ps {
 			p.run()
 		}
-		gaps = append(gaps, w.gap(t, restarted))
+		gaps = append(gaps, w.timeToNextWrite(t, restarted))
 	}
 	w.verify(t)
 	t.Logf("gap from restart to the next accepted write, %d times: median %v", len(gaps), median(gaps))

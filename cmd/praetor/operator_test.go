@@ -112,7 +112,7 @@ func TestRollingRestart(t *testing.T) {
 			w.awaitWrites(t, 20)
 			stopped := time.Now()
 			p.signal(syscall.SIGTERM)
-			gaps = append(gaps, w.gap(t, stopped))
+			gaps = append(gaps, w.timeToNextWrite(t, stopped))
 			if code := p.wait(); code != 0 {
 				t.Errorf("%s exited with %d, want 0", p.ip, code)
 			}

@@ -101,7 +101,7 @@ func (c *discoveryChecker) instances(h Host, service string) (list []Instance) {
 
 // checkInstance compares a lookup result with the actual state of one instance.
 func (c *discoveryChecker) checkInstance(h Host, i Instance, start time.Duration, got Answer) {
-	since, usable, detectWithin := c.usable(i)
+	since, usable, detectWithin := c.availability(i)
 	if slices.Contains(got.Places, i.endpoint()) == usable || start <= since+detectWithin+boundPropagation || usable && i.hasAliasCheck() {
 		return
 	}
@@ -132,7 +132,7 @@ func (c *discoveryChecker) Executed(h Host, v *state.View, q *catalog.Query, sta
 		if !slices.Contains(got.Places, i.endpoint()) {
 			continue
 		}
-		if since, usable, detectWithin := c.usable(i); !usable && start > since+detectWithin+boundPropagation {
+		if since, usable, detectWithin := c.availability(i); !usable && start > since+detectWithin+boundPropagation {
 			c.Fail(ruleQueryCritical, hostNames(h, i.Host), "%s: %s on %s has been unusable since %.6fs, which should be visible within %v; got %v",
 				q.Name, i.Definition.Spec.ID, i.Host.Name(), since.Seconds(), detectWithin+boundPropagation, got)
 		}
@@ -188,7 +188,7 @@ const FirstRun = time.Second
 // availability reports whether lookups may return an instance. It also returns when
 // that last changed, and how long the instance's agent or gossip may take to detect the
 // change.
-func (c *discoveryChecker) usable(i Instance) (since time.Duration, availability bool, detectWithin time.Duration) {
+func (c *discoveryChecker) availability(i Instance) (since time.Duration, usable bool, detectWithin time.Duration) {
 	h := i.Host
 	since = max(i.Since, i.Registered, h.Changed())
 	switch chk := i.healthCheck(); {

@@ -61,7 +61,7 @@ func (x *Explanation) Short(lines int) string {
 //
 //	election safety (raft 5.2): violated at 3.021077s on n1, n4
 //	    At most one leader can be elected in a term, because ...
-//	found: both lead in term 3 (check_leader.go:30)
+//	found: both lead in term 3 (leader.go:30)
 //	events leading to the violation (12 of 340):
 //	 1   5.000000       crash leader
 //	 2   5.000000  n1   crashes: power failure  <- 1
