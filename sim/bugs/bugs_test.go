@@ -308,7 +308,7 @@ func TestEveryInvariantCatchesSomeBugFirst(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, table, ok := strings.Cut(string(page), "\n| rule | bugs |\n")
+	_, table, ok := strings.Cut(string(page), "\n| invariant | bugs |\n")
 	if !ok {
 		t.Fatal("the page has no table of invariants")
 	}

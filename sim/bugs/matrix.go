@@ -150,7 +150,7 @@ Of %d known bugs, random search caught %d within %d seeds; the median number of 
 			fmt.Fprintf(&b, "| %s | %s | %s | %s | %d |\n", k.Bug.link(), k.Bug.What, k.Bug.Section, k.Rule, k.Seeds)
 		}
 	}
-	b.WriteString("\n## What each checker caught\n\n| rule | bugs |\n|---|---|\n")
+	b.WriteString("\n## What each checker caught\n\n| invariant | bugs |\n|---|---|\n")
 	caught := m.bugsByInvariant()
 	for _, rule := range slices.Sorted(maps.Keys(caught)) {
 		fmt.Fprintf(&b, "| %s | %s |\n", rule, strings.Join(caught[rule], ", "))

@@ -19,7 +19,7 @@ var (
 		"A running server becomes a voter, at its current address, after the stabilization time; a server that has left is not a voter.")
 	ruleCompacts = NewRule("servers take snapshots regularly", "raft 7",
 		"A server takes a snapshot when enough entries have accumulated, even after a failed snapshot.")
-	ruleServes = NewRule("a healthy cluster serves every request", "praetor, answers to clients",
+	ruleServes = NewRule("a healthy cluster serves every request", "praetor, client responses",
 		"While a server has the same leader and there are no faults, no request times out on that server.")
 )
 

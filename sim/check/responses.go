@@ -8,7 +8,7 @@ import (
 )
 
 // RuleOneAnswer is also checked by the engine when it delivers responses.
-var RuleOneAnswer = NewRule("every request gets exactly one response", "praetor, answers to clients",
+var RuleOneAnswer = NewRule("every request gets exactly one response", "praetor, client responses",
 	"Every request gets exactly one response, and a write gets it by its deadline.")
 
 // responseChecker checks that a server responds to each write within

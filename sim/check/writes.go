@@ -16,7 +16,7 @@ var (
 		"A committed entry is in the log of every later leader, so an acknowledged write is permanent.")
 	ruleAtMostOnce = NewRule("a write takes effect at most once", "raft 8",
 		"A request appears in the log at most once, even if its sender is unsure whether it arrived.")
-	ruleRejectedHasNoEffect = NewRule("a rejected write has no effect", "praetor, answers to clients",
+	ruleRejectedHasNoEffect = NewRule("a rejected write has no effect", "praetor, client responses",
 		"A server rejects a request only if it is not in the log and never will be.")
 	ruleCASCondition = NewRule("check-and-set compares the current index", "Consul, KV store, cas",
 		"A check-and-set succeeds if and only if the key has the expected index when the entry is applied.")

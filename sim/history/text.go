@@ -13,6 +13,8 @@ func (o *Op) String() string {
 	switch {
 	case o.Outcome == Unmet:
 		return fmt.Sprintf("%s: unmet at index %d", req, o.Index)
+	case o.Outcome == Pending:
+		return fmt.Sprintf("%s: pending", req)
 	case o.Outcome != Acked:
 		return fmt.Sprintf("%s: %s: %v", req, o.Outcome, o.Err)
 	case o.Kind.Writes():
