@@ -41,8 +41,8 @@ type dataDir struct {
 // writable reports whether the agent may write files to the directory.
 func (d *dataDir) writable() bool { return d != nil && !d.readOnly }
 
-// LogDisk, if its Disk is not nil, stores a server's Raft log instead of the raft/
-// directory.
+// LogDisk replaces the raft/ directory as the storage for a server's Raft log. It has no
+// effect if Disk is nil.
 type LogDisk struct {
 	Disk    wal.Disk
 	Options wal.Options
