@@ -12,6 +12,7 @@ import (
 
 	"praetor/api"
 	"praetor/api/apitest"
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/server"
 )
 
@@ -179,6 +180,7 @@ func TestCacheRemovesUnusedEntries(t *testing.T) {
 }
 
 func TestCacheEvictsLeastRecentlyUsed(t *testing.T) {
+	testdepth.SkipIfShort(t, "fills the cache")
 	runCacheTest(t, func(c *clientAgent) {
 		c.get(cachedWeb, "", "MISS", "")
 		for n := range 1024 {
@@ -193,6 +195,7 @@ func TestCacheEvictsLeastRecentlyUsed(t *testing.T) {
 // An entry with waiters is never evicted, however many other entries are requested.
 // When every entry has waiters, the next query blocks on the server instead.
 func TestFullCacheWakesAllWatchers(t *testing.T) {
+	testdepth.SkipIfShort(t, "fills the cache")
 	runCacheTest(t, func(c *clientAgent) {
 		c.get(cachedWeb, "", "MISS", "")
 		first := startQuery(c.agent, cachedWeb+"&index=11")

@@ -187,6 +187,7 @@ func (wl *workload) checkIndexes(list []*trackedURL, action string) {
 // Whatever happens to the state, a client that blocks on its last index misses no
 // change. As long as nothing is reaped or restored, it also has no spurious wakeups.
 func TestIndexChangesWithResponseAndNeverDecreases(t *testing.T) {
+	testdepth.SkipIfShort(t, "runs many random cases")
 	for seed := range testdepth.Pick[uint64](1, 2, 5) {
 		wl := &workload{world: newWorld(), t: t, rng: rand.New(rand.NewPCG(seed, 2)), ids: []string{"none"}}
 		list := trackedURLs()

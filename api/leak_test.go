@@ -12,12 +12,14 @@ import (
 
 	"praetor/api"
 	"praetor/api/apitest"
+	"praetor/internal/dev/testdepth"
 )
 
 // Clients that connect, block and disconnect must not leak goroutines, blocking query
 // slots, or watches in the store's trees. With a few hundred clients per round, leaked
 // watches would show up in the heap size.
 func TestDisconnectedClientsDoNotLeak(t *testing.T) {
+	testdepth.SkipIfShort(t, "opens many connections")
 	synctest.Test(t, func(t *testing.T) {
 		l := pipeListener{make(chan net.Conn), make(chan struct{})}
 		store := apitest.NewStore()

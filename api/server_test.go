@@ -17,6 +17,7 @@ import (
 
 	"praetor/api"
 	"praetor/api/apitest"
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/state"
 	"praetor/kv"
 )
@@ -61,6 +62,7 @@ func serve(t *testing.T, ctx context.Context, h http.Handler) (*http.Server, str
 // response arrives when the client has sent only the headers, and the connection closes
 // soon afterward.
 func TestOversizedBodyIsRejectedUnread(t *testing.T) {
+	testdepth.SkipIfShort(t, "waits for a timeout on real sockets")
 	_, addr := serve(t, t.Context(), api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: apitest.NewStore()}))
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {

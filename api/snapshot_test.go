@@ -13,6 +13,7 @@ import (
 	"praetor/api"
 	"praetor/api/apitest"
 	"praetor/api/archive"
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/state"
 	"praetor/kv"
 )
@@ -25,6 +26,7 @@ func putSnapshot(a http.Handler, body []byte) *httptest.ResponseRecorder {
 }
 
 func TestSnapshotIsSavedAndRestored(t *testing.T) {
+	testdepth.SkipIfShort(t, "saves and restores a snapshot")
 	store := apitest.NewStore()
 	a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: store})
 	large := strings.Repeat("x", kv.MaxValue) // large enough that the state needs several chunks

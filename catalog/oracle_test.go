@@ -305,6 +305,7 @@ func checkResolve(t *testing.T, s *State, n *referenceCatalog) {
 }
 
 func TestReplicasWithSameLogHaveSameHash(t *testing.T) {
+	testdepth.SkipIfShort(t, "runs many random cases")
 	rng := rand.New(rand.NewPCG(2, 2))
 	unbatched, batched := New(), New()
 	txn := batched.Txn()

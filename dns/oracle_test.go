@@ -11,11 +11,13 @@ import (
 	"github.com/miekg/dns"
 
 	"praetor/catalog"
+	"praetor/internal/dev/testdepth"
 )
 
 // TestAnswersMatchHealthyInstances compares the answers for random services with an
 // independently computed list of healthy instances.
 func TestAnswersMatchHealthyInstances(t *testing.T) {
+	testdepth.SkipIfShort(t, "runs many random cases")
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 300 {
 		cfg := DefaultConfig()

@@ -384,6 +384,7 @@ func TestAliasResolvesToAllAddresses(t *testing.T) {
 
 // Even if all other recursors are down, there must be time left to try the last one.
 func TestLastRecursorIsTriedBeforeTimeout(t *testing.T) {
+	testdepth.SkipIfShort(t, "waits for a timeout on real sockets")
 	upstream := startServer(t, sampleSource(), func(c *Config, _ *Limits) { c.Domain = "example." })
 	s := startServer(t, sampleSource(), func(c *Config, l *Limits) {
 		for range 3 {

@@ -14,6 +14,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/miekg/dns"
+
+	"praetor/internal/dev/testdepth"
 )
 
 func TestMatch(t *testing.T) {
@@ -308,6 +310,7 @@ func TestRealign(t *testing.T) {
 
 // TestRealignMinimizesDistance compares realign with a brute-force search.
 func TestRealignMinimizesDistance(t *testing.T) {
+	testdepth.SkipIfShort(t, "runs many random cases")
 	random, found := rand.New(rand.NewPCG(1, 2)), 0
 	randomLines := func(n int, words ...string) (out []string) {
 		for range n {

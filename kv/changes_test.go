@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/radix"
 )
 
@@ -43,6 +44,7 @@ func (m *mirror) update(s *State, index uint64) (replaced bool) {
 // after arbitrary commands, after reaps, after restoring a saved state, and when some
 // responses come from a lagging server.
 func TestApplyingChangesReproducesStore(t *testing.T) {
+	testdepth.SkipIfShort(t, "runs many random cases")
 	rng := rand.New(rand.NewPCG(5, 5))
 	s := New()
 	states := []*State{s} // by index
@@ -115,6 +117,7 @@ func changesByFullScan(s *State, prefix string, since uint64) (c Changes, index 
 // reaps and both kinds of restore. For an up-to-date client it must visit no keys. The
 // result's index exceeds the client's if and only if something has changed.
 func TestChangesMatchFullScan(t *testing.T) {
+	testdepth.SkipIfShort(t, "runs many random cases")
 	rng := rand.New(rand.NewPCG(6, 6))
 	s := New()
 	saved, index := s, uint64(0)
@@ -159,6 +162,7 @@ func TestChangesMatchFullScan(t *testing.T) {
 // A waiter wakes if and only if the index of its result advances, regardless of how
 // commands are batched. The only exception is a reap, which wakes no waiters.
 func TestBatchWakesWaitersWhoseIndexAdvanced(t *testing.T) {
+	testdepth.SkipIfShort(t, "runs many random cases")
 	rng := rand.New(rand.NewPCG(7, 7))
 	s := New()
 	var queries []*keyQuery

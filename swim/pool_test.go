@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/wire"
 )
 
@@ -411,6 +412,7 @@ func TestNewNodeMayReuseDeadNodeAddress(t *testing.T) {
 // full member list twice. The first response therefore contains only the members with
 // the joiner's name or ID.
 func TestLargePoolSendsMemberListToJoinerOnce(t *testing.T) {
+	testdepth.SkipIfShort(t, "simulates a large pool")
 	cl := newCluster(t, 1)
 	cl.startConverged(largePoolSize + 2)
 	host, rejoiner := cl.nodes[0].pool, cl.nodes[largePoolSize].pool.self

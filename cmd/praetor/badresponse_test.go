@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"praetor/internal/dev/testdepth"
 )
 
 // badResponses produce failed, truncated or unrelated responses. No command may treat
@@ -37,6 +39,7 @@ var badResponses = map[string]http.HandlerFunc{
 }
 
 func TestNoCommandTreatsBadResponseAsSuccess(t *testing.T) {
+	testdepth.SkipIfShort(t, "runs every command")
 	dir := t.TempDir()
 	file := func(name, text string) string {
 		path := filepath.Join(dir, name)

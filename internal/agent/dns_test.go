@@ -14,6 +14,7 @@ import (
 	"praetor/api"
 	"praetor/dns"
 	"praetor/internal/agent/config"
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/network"
 )
 
@@ -39,6 +40,7 @@ func TestDNSConfig(t *testing.T) {
 // resolver can use TCP, it must find every instance. If it cannot, as when a container
 // publishes only the UDP port, it must still find some.
 func TestGoResolverFindsInstancesWithAndWithoutTCP(t *testing.T) {
+	testdepth.SkipIfShort(t, "starts an agent")
 	a, err := startServer(t, t.TempDir())
 	if err != nil {
 		t.Fatal(err)

@@ -103,6 +103,7 @@ func TestServersJoinAndLeaveWANTogether(t *testing.T) {
 }
 
 func TestClustersWithSameNameCannotJoin(t *testing.T) {
+	testdepth.SkipIfShort(t, "starts several clusters")
 	w := wanFixture{t, loopback.Net(t), map[int]string{}}
 	s1, s9 := w.start(1, "-bootstrap"), w.start(9, "-bootstrap")
 	defer func() { s1.Stop(); s9.Stop() }()

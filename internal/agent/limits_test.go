@@ -12,11 +12,13 @@ import (
 	"time"
 
 	"praetor/internal/agent/config"
+	"praetor/internal/dev/testdepth"
 	"praetor/kv"
 )
 
 // A real agent's listener must enforce the configured limits.
 func TestListenerEnforcesLimits(t *testing.T) {
+	testdepth.SkipIfShort(t, "waits for a timeout on real sockets")
 	const maxConns, maxHeader, maxValue = 3, 8 << 10, 1000
 	a, err := startServer(t, t.TempDir(), func(c *config.Config) {
 		c.Limits.HTTPConns, c.HTTP.MaxHeaderBytes, c.Limits.KVValueBytes = maxConns, maxHeader, maxValue

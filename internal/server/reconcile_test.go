@@ -110,6 +110,7 @@ func TestTombstonesAreReapedAfterTTL(t *testing.T) {
 
 // Every server tracks the age of deletions, so leader changes do not delay reaping.
 func TestTombstonesAreReapedAcrossLeaderChanges(t *testing.T) {
+	testdepth.SkipIfShort(t, "simulates a long run")
 	g := newGroup(t, 3, func(_ int, c *Config) { c.Expect, c.TombstoneTTL = 3, 5*time.Minute })
 	g.put(g.leader(), "a", "1")
 	g.mustApply(g.leader(), deleteKey("a"))

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/swim"
 )
 
@@ -44,6 +45,7 @@ func TestOnlyKilledMemberIsDeclaredFailed(t *testing.T) {
 }
 
 func TestSameSeedGivesSameRun(t *testing.T) {
+	testdepth.SkipIfShort(t, "simulates a large pool twice")
 	run := func(seed uint64) string {
 		cfg := testConfig(50)
 		cfg.Seed = seed

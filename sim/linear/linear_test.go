@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"praetor/internal/dev/testdepth"
 )
 
 func Example() {
@@ -42,6 +44,7 @@ func BenchmarkTenClients(b *testing.B) {
 // TestCounterexampleIsSmall checks that one stale read among 2,000 operations shrinks
 // to a handful of operations.
 func TestCounterexampleIsSmall(t *testing.T) {
+	testdepth.SkipIfShort(t, "runs many random cases")
 	for seed := range uint64(3) {
 		r := rand.New(rand.NewPCG(seed, 5))
 		ops := validHistory(r, 2000, 10, true, 0.05)

@@ -44,6 +44,7 @@ func TestAgentLeavesWhileLockersRenewSessionsOnItsNode(t *testing.T) {
 // while a1 is critical. The leader exposes that state before its followers have applied
 // anything.
 func TestBlackoutWaitsForLogReplay(t *testing.T) {
+	testdepth.SkipIfShort(t, "runs a long scenario")
 	runRoutine(t, "kill a1", func(c *routineCluster) {
 		c.line("expect health a1 critical within 20s")
 		c.line("clients 4 think=10ms mix=put:1\nwait 5s\nstop")

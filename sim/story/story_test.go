@@ -81,6 +81,7 @@ func TestSVGIsSelfContained(t *testing.T) {
 
 // A page is self-contained, and it escapes all text from the run.
 func TestPageIsSelfContainedAndEscaped(t *testing.T) {
+	testdepth.SkipIfShort(t, "runs a scenario")
 	r := recordRun(t, "first-light")
 	for i := range r.Events {
 		if r.Events[i].Kind == story.Step {
@@ -120,6 +121,7 @@ func TestWindowLimitsEvents(t *testing.T) {
 
 // Every symbol in the legend appears in the diagram.
 func TestDiagramUsesAllSymbols(t *testing.T) {
+	testdepth.SkipIfShort(t, "runs a scenario")
 	b := story.SVG(recordRun(t, "minority"), nil, story.Window{})
 	for _, class := range []string{
 		"life leader t1", "life leader t2", "life candidate t2", "life follower t1", `class="cut"`, "ev box append", "ev box commit",

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/sim/random"
 	"praetor/sim/scenario"
 )
@@ -87,6 +88,7 @@ func TestMisspelledNameIsRejectedBeforeRun(t *testing.T) {
 // With the 21 members in this run, a suspicion that starts during the faults outlasts
 // the final 30 s quiet period.
 func TestSuspicionMayOutlastQuietPeriod(t *testing.T) {
+	testdepth.SkipIfShort(t, "runs a long scenario")
 	if r, err := Play(random.Scenario(random.Catalog, 71), Options{Seed: 71}); err != nil || r.Failure != nil {
 		t.Errorf("Play: error %v, failure %v", err, r.Failure)
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/sim/scenario"
 )
 
@@ -13,6 +14,7 @@ const stableCluster = "servers 3 expect=3\nexpect leader n1 within 5s\nexpect me
 
 // Each case violates one of the invariants that the "progress" step checks.
 func TestProgressChecksQuorumInvariants(t *testing.T) {
+	testdepth.SkipIfShort(t, "runs a long scenario")
 	for _, c := range []struct{ rule, text string }{
 		{"a quorum elects a leader", "crash all\nrecover n1\nprogress\n"},
 		{"a quorum elects a leader", "crash all\nrecover n1,n2\ncut n1 n2\n" + lateHealStep + "progress\n"},

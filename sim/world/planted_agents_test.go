@@ -140,6 +140,7 @@ var agentViolations = []struct {
 }
 
 func TestAgentInvariantsDetectViolations(t *testing.T) {
+	testdepth.SkipIfShort(t, "runs many scenarios")
 	for _, c := range agentViolations {
 		t.Run(c.rule, func(t *testing.T) {
 			r := startClusterWithAgent(t, c.steps)

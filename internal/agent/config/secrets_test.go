@@ -66,6 +66,7 @@ func checkNoLeak(t *testing.T, path []string, value, marker string, forms ...str
 }
 
 func TestMessagesOmitValuesOfSecretKeys(t *testing.T) {
+	testdepth.SkipIfShort(t, "loads many configurations")
 	eachKey(defaults().keys(), nil, func(path []string, s setting) {
 		name := path[len(path)-1]
 		takesString := strings.Contains(s.form, "string") || strings.HasPrefix(s.form, "pairs") || s.form == "" && s.ignoredBecause == ""

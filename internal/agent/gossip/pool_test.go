@@ -83,6 +83,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 // A hundred members on real sockets must find each other. One is killed; all
 // others must notice, and must not believe that any other member has failed.
 func TestHundredMembersOnRealSockets(t *testing.T) {
+	testdepth.SkipIfShort(t, "starts 100 members")
 	n := testdepth.Pick(25, 100, 100)
 	log := slog.New(slog.DiscardHandler)
 	prefix := loopback.Net(t)

@@ -18,6 +18,7 @@ import (
 
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/pki"
+	"praetor/internal/dev/testdepth"
 	"praetor/swim"
 	"praetor/swim/keyring"
 )
@@ -217,6 +218,7 @@ func TestNewRejectsUnenforceableSettings(t *testing.T) {
 }
 
 func TestRunWarnsAboutExpiry(t *testing.T) {
+	testdepth.SkipIfShort(t, "simulates a certificate's lifetime")
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		p := must(newTestPolicy(writeCertificates(t), "cert=brief"))

@@ -12,12 +12,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/swim/keyring"
 )
 
 // Each case opens a connection and then changes the settings of one end. Only that end
 // rechecks its connections, as if an attacker controlled the other.
 func TestOpenConnectionsAreRechecked(t *testing.T) {
+	testdepth.SkipIfShort(t, "performs many TLS handshakes")
 	const strict = "cert=server in name"
 	for _, c := range []struct {
 		caller, server      string

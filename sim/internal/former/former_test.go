@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"praetor/internal/dev/testdepth"
 )
 
 // source returns the non-test Go source of the simulator and the cores, with
@@ -30,6 +32,7 @@ func source(t *testing.T) string {
 }
 
 func TestCurrentTextsExist(t *testing.T) {
+	testdepth.SkipIfShort(t, "reads the whole source tree")
 	code := strings.ReplaceAll(source(t), `\"`, `"`)
 	for _, e := range invariants() {
 		if !strings.Contains(code, `NewRule("`+e.current+`"`) {
