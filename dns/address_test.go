@@ -105,9 +105,9 @@ func TestAllRecordTypesAgreeForEveryTaggedAddress(t *testing.T) {
 					t.Errorf("%s: %v without translation, but %v locally", desc, remote, local)
 				}
 				remote := dcClient{t, src, "dc1", true}.endpoints(desc)
-				http := address.OfService(serviceAddr, 80, s.TaggedAddresses, true).Main
-				if http.Address != "" && !slices.Contains(remote, netip.AddrPortFrom(netip.MustParseAddr(http.Address), uint16(http.Port)).String()) {
-					t.Errorf("%s: HTTP returns %v, but DNS returns %v", desc, http, remote)
+				httpAddr := address.OfService(serviceAddr, 80, s.TaggedAddresses, true).Main
+				if httpAddr.Address != "" && !slices.Contains(remote, netip.AddrPortFrom(netip.MustParseAddr(httpAddr.Address), uint16(httpAddr.Port)).String()) {
+					t.Errorf("%s: HTTP returns %v, but DNS returns %v", desc, httpAddr, remote)
 				}
 			}
 		}

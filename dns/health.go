@@ -59,9 +59,9 @@ func srvWeight(inst *catalog.Instance) uint16 {
 	if w == (catalog.Weights{}) {
 		w = catalog.Weights{Passing: 1, Warning: 1}
 	}
-	share := w.Passing
+	weight := w.Passing
 	if worstStatus(inst) == catalog.Warning {
-		share = w.Warning
+		weight = w.Warning
 	}
-	return uint16(min(max(share, 0), 1<<16-1))
+	return uint16(min(max(weight, 0), 1<<16-1))
 }

@@ -39,12 +39,12 @@ func (h *Handler) Locate(ctx context.Context, rng *rand.Rand, service string) ([
 	if m.Rcode == dns.RcodeServerFailure {
 		return nil, ErrServerFailure
 	}
-	var places []Endpoint
+	var endpoints []Endpoint
 	for _, rr := range m.Answer {
 		if srv, ok := rr.(*dns.SRV); ok {
 			node, _, _ := strings.Cut(srv.Target, ".node.")
-			places = append(places, Endpoint{node, srv.Port})
+			endpoints = append(endpoints, Endpoint{node, srv.Port})
 		}
 	}
-	return places, nil
+	return endpoints, nil
 }

@@ -81,10 +81,10 @@ func fillReply(r *dns.Msg, found []record, limits replyLimits) {
 	opt := r.Extra // the OPT record, if any
 	setRecords(r, found, opt)
 	addMeta(r, found, limits.size)
-	before := len(r.Answer)
+	answersBefore := len(r.Answer)
 	shrink(r, limits.size)
-	missing := len(found) < total || len(r.Answer) < before
-	if len(r.Answer) < before && len(found[0].addrs) > 0 {
+	missing := len(found) < total || len(r.Answer) < answersBefore
+	if len(r.Answer) < answersBefore && len(found[0].addrs) > 0 {
 		n := sort.Search(len(r.Answer), func(n int) bool {
 			setRecords(r, found[:n+1], opt)
 			return r.Len() > limits.size

@@ -33,7 +33,7 @@ func (p *replicaPair) forEach(t *testing.T, f func(i int)) {
 func TestPrefixTombstoneMatchesPerKeyTombstones(t *testing.T) {
 	rng := rand.New(rand.NewPCG(12, 12))
 	p := replicaPair{New(), New()}
-	peak, total, tidied := 0, 0, 0
+	peak, total, compactions := 0, 0, 0
 	commands := testdepth.Pick(1200, 3600, 12_000)
 	for index := uint64(1); index <= uint64(commands); {
 		var batch []Command
@@ -92,11 +92,11 @@ func TestPrefixTombstoneMatchesPerKeyTombstones(t *testing.T) {
 		peak = max(peak, len(p[0].deleted.prefixes))
 		if p[0].NeedsCompaction() && rng.IntN(3) == 0 {
 			p[0] = p[0].Compact(1 + rng.IntN(3))
-			tidied++
+			compactions++
 		}
 	}
-	if peak < 5 || total < commands/12 || tidied < commands/24 {
-		t.Errorf("insufficient coverage: peak of %d prefix tombstones, %d across all States, %d calls to Tidy", peak, total, tidied)
+	if peak < 5 || total < commands/12 || compactions < commands/24 {
+		t.Errorf("insufficient coverage: peak of %d prefix tombstones, %d across all States, %d calls to Tidy", peak, total, compactions)
 	}
 }
 

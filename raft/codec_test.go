@@ -160,9 +160,9 @@ func FuzzReceive(f *testing.F) {
 	}
 	f.Add(all, false)
 	f.Fuzz(func(t *testing.T, b []byte, asLeader bool) {
-		c := newTestServer(t, nil, 1, 1)
+		s := newTestServer(t, nil, 1, 1)
 		if asLeader {
-			c.makeLeader()
+			s.makeLeader()
 		}
 		for r := wire.NewReader(b); r.Len() > 0; {
 			m, err := DecodeMessage(r.Bytes(len(b)))
@@ -173,14 +173,14 @@ func FuzzReceive(f *testing.F) {
 				continue
 			}
 			m.To = "n1"
-			c.Receive(c.now, m)
-			c.Tick(c.Deadline())
-			e := c.Effects()
+			s.Receive(s.now, m)
+			s.Tick(s.Deadline())
+			e := s.Effects()
 			for _, read := range e.SnapshotReads {
-				c.SnapshotData(c.now, read, []byte("part"), false, nil)
+				s.SnapshotData(s.now, read, []byte("part"), false, nil)
 			}
 			if e.Write != nil {
-				c.Persisted(c.now, e.Write.ID)
+				s.Persisted(s.now, e.Write.ID)
 			}
 		}
 	})

@@ -160,7 +160,7 @@ func TestLogMatchesReferenceModel(t *testing.T) {
 	for range 60 {
 		var l log
 		terms := map[Index]Term{0: 0}
-		last, base, shared := Index(0), Index(0), [][]Entry{}
+		last, base, sharedAndCopies := Index(0), Index(0), [][]Entry{}
 		for range 100 {
 			switch rnd.IntN(10) {
 			case 0:
@@ -182,13 +182,13 @@ func TestLogMatchesReferenceModel(t *testing.T) {
 				last++
 				terms[last] = max(1, l.lastTerm()+Term(rnd.IntN(2)))
 				l.append(Entry{Index: last, Term: terms[last], Data: fmt.Append(nil, rnd.Uint32())})
-				shared = append(shared, l.slice(base+1, last), slices.Clone(l.slice(base+1, last)))
+				sharedAndCopies = append(sharedAndCopies, l.slice(base+1, last), slices.Clone(l.slice(base+1, last)))
 			}
 			compareLog(t, &l, terms, base, last)
 		}
-		for i := 0; i < len(shared); i += 2 {
-			if fmt.Sprint(shared[i]) != fmt.Sprint(shared[i+1]) {
-				t.Fatalf("shared entries changed from %v to %v", shared[i+1], shared[i])
+		for i := 0; i < len(sharedAndCopies); i += 2 {
+			if fmt.Sprint(sharedAndCopies[i]) != fmt.Sprint(sharedAndCopies[i+1]) {
+				t.Fatalf("shared entries changed from %v to %v", sharedAndCopies[i+1], sharedAndCopies[i])
 			}
 		}
 	}

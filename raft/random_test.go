@@ -310,8 +310,8 @@ func (w *world) canWipe(m *worldMember) bool {
 	}
 	lostState := func(p Peer) bool { return p.ID == m.id || w.member(p.ID).isRecovering() }
 	for _, o := range w.members {
-		c, next := o.configs()
-		for _, voters := range [][]Peer{c.Voters, c.Outgoing, next.Voters, next.Outgoing} {
+		stored, current := o.configs()
+		for _, voters := range [][]Peer{stored.Voters, stored.Outgoing, current.Voters, current.Outgoing} {
 			n := len(slices.DeleteFunc(slices.Clone(voters), lostState))
 			if len(voters) > 0 && n <= len(voters)/2 {
 				return false

@@ -57,16 +57,16 @@ func (c *scriptCluster) takeVotes() (votes []Message) {
 // type=vote restricts the selection to messages whose text starts with "vote".
 func (c *scriptCluster) selectMessages(cmd script.Command) (selected, others []Message) {
 	for _, m := range c.network {
-		ok := len(cmd.Args) == 0
+		matches := len(cmd.Args) == 0
 		for _, a := range cmd.Args {
-			from, to, arrow := strings.Cut(a, "->")
-			if !arrow {
-				ok = ok || string(m.From) == a || string(m.To) == a
+			from, to, hasArrow := strings.Cut(a, "->")
+			if !hasArrow {
+				matches = matches || string(m.From) == a || string(m.To) == a
 				continue
 			}
-			ok = ok || (from == "*" || from == string(m.From)) && (to == "*" || to == string(m.To))
+			matches = matches || (from == "*" || from == string(m.From)) && (to == "*" || to == string(m.To))
 		}
-		if ok && strings.HasPrefix(fmt.Sprint(m.Body), cmd.Named["type"]) {
+		if matches && strings.HasPrefix(fmt.Sprint(m.Body), cmd.Named["type"]) {
 			selected = append(selected, m)
 		} else {
 			others = append(others, m)

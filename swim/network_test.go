@@ -19,8 +19,8 @@ func (cl *cluster) delay() time.Duration {
 
 func (cl *cluster) sendPacket(n *node, pk Packet) {
 	cl.datagramsSent++
-	if max := n.pool.cfg.PacketSize; len(pk.Data) > max {
-		cl.t.Fatalf("%s sent a datagram of %d bytes, want at most %d", n.name, len(pk.Data), max)
+	if limit := n.pool.cfg.PacketSize; len(pk.Data) > limit {
+		cl.t.Fatalf("%s sent a datagram of %d bytes, want at most %d", n.name, len(pk.Data), limit)
 	}
 	if cl.onSent != nil {
 		cl.onSent(hostAddr(n.host), pk.To, pk.Data)

@@ -156,12 +156,12 @@ func FuzzEvaluate(f *testing.F) {
 		if err != nil {
 			return
 		}
-		not, err := filter.New("not ("+text+")", animalSchema)
+		negated, err := filter.New("not ("+text+")", animalSchema)
 		if err != nil {
 			return // too long or too deep
 		}
 		for _, a := range append(zoo, animal{Name: name, Foods: []string{food}, Meta: map[string]string{name: food}}) {
-			if keep(a) == not(a) {
+			if keep(a) == negated(a) {
 				t.Fatalf("%q and its negation agree on %+v", text, a)
 			}
 		}

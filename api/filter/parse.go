@@ -251,9 +251,9 @@ func (p *parser) peek() byte {
 }
 
 // scanWhile consumes and returns bytes as long as ok returns true.
-func (p *parser) scanWhile(ok func(byte) bool) string {
+func (p *parser) scanWhile(accept func(byte) bool) string {
 	start := p.offset
-	for p.offset < len(p.text) && ok(p.text[p.offset]) {
+	for p.offset < len(p.text) && accept(p.text[p.offset]) {
 		p.offset++
 	}
 	return p.text[start:p.offset]

@@ -110,8 +110,8 @@ func bodyCompiler[T any](q *quantifier, fields Schema[T], outer *binding) func(e
 			bound = map[string]Field[*scope]{q.names[0]: key, q.names[1]: value}
 		}
 		delete(bound, "_")
-		ok, err := compile(q.body, fields, &binding{outer, bound})
-		return func(in, _ *scope) bool { return ok(in, in.root.(T)) }, err
+		pred, err := compile(q.body, fields, &binding{outer, bound})
+		return func(in, _ *scope) bool { return pred(in, in.root.(T)) }, err
 	}
 }
 
@@ -124,10 +124,10 @@ func quantify[T, K, V any](m *match, items func(T) func(yield func(K, V) bool), 
 	if isMap {
 		elem = k
 	}
-	ok, err := m.compileBody(elem, k, v)
+	pred, err := m.compileBody(elem, k, v)
 	return func(in *scope, x T) bool {
 		for key, value := range items(x) {
-			if s := (&scope{in.root, in, key, value}); ok(s, s) != m.negated {
+			if s := (&scope{in.root, in, key, value}); pred(s, s) != m.negated {
 				return !m.negated
 			}
 		}
@@ -139,8 +139,8 @@ func quantify[T, K, V any](m *match, items func(T) func(yield func(K, V) bool), 
 // the scope.
 func scopeField[V any](f Field[V], get func(*scope) any) Field[*scope] {
 	return func(m *match, depth int) (test[*scope], error) {
-		ok, err := f(m, depth)
-		return func(in, s *scope) bool { return ok(in, get(s).(V)) }, err
+		pred, err := f(m, depth)
+		return func(in, s *scope) bool { return pred(in, get(s).(V)) }, err
 	}
 }
 
@@ -152,13 +152,13 @@ func compileBound[T any](m *match, bound *binding) (test[T], error) {
 		if field == nil {
 			continue
 		}
-		ok, err := field(m, 1)
+		pred, err := field(m, 1)
 		return func(in *scope, _ T) bool {
 			s := in
 			for range levelsUp {
 				s = s.outer
 			}
-			return ok(in, s)
+			return pred(in, s)
 		}, err
 	}
 	return nil, nil

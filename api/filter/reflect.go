@@ -17,8 +17,8 @@ func Of[T any](omit ...string) Schema[T] {
 	schema := Schema[T]{}
 	for name, field := range structSchema(t, omit...) {
 		schema[name] = func(m *match, depth int) (test[T], error) {
-			ok, err := field(m, depth)
-			return func(in *scope, v T) bool { return ok(in, reflect.Indirect(reflect.ValueOf(v))) }, err
+			pred, err := field(m, depth)
+			return func(in *scope, v T) bool { return pred(in, reflect.Indirect(reflect.ValueOf(v))) }, err
 		}
 	}
 	return schema

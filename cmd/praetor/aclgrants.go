@@ -135,8 +135,8 @@ func parseNodeIdentity(s string) (client.NodeIdentity, error) {
 }
 
 // variableFlag defines the flag that sets "name", the only template variable.
-func variableFlag(fs *flag.FlagSet, option, separator string, v *client.TemplateVariables) {
-	fs.Func(option, "template variable, as `name"+separator+"VALUE`", func(s string) error {
+func variableFlag(fs *flag.FlagSet, flagName, separator string, v *client.TemplateVariables) {
+	fs.Func(flagName, "template variable, as `name"+separator+"VALUE`", func(s string) error {
 		key, value, _ := strings.Cut(s, separator)
 		if !strings.EqualFold(key, "name") || value == "" || v.Name != "" {
 			return fmt.Errorf("expected name%sVALUE, at most once", separator)

@@ -71,10 +71,10 @@ func onlyOptions(options func(*flag.FlagSet) action) func(*flag.FlagSet) action 
 
 func (k aclKind[T]) create() command {
 	return k.command("create", k.aboutCreate, func(fs *flag.FlagSet) action {
-		change, out := k.edit(fs, false), k.printer(fs)
+		applyFlags, out := k.edit(fs, false), k.printer(fs)
 		return func(ctx context.Context, c *invocation) error {
 			v := new(T)
-			if err := change(ctx, c, v); err != nil {
+			if err := applyFlags(ctx, c, v); err != nil {
 				return err
 			}
 			v, warnings, err := k.table(c.client.ACL).Create(ctx, v)
@@ -96,7 +96,7 @@ func (k aclKind[T]) read() command {
 
 func (k aclKind[T]) update() command {
 	return k.command("update", k.aboutUpdate, func(fs *flag.FlagSet) action {
-		find, change, out, replace := k.finder(fs), k.edit(fs, true), k.printer(fs), false
+		find, applyFlags, out, replace := k.finder(fs), k.edit(fs, true), k.printer(fs), false
 		if k.reset != nil {
 			fs.BoolVar(&replace, "no-merge", false, "clear the fields that are not specified")
 		}
@@ -109,7 +109,7 @@ func (k aclKind[T]) update() command {
 			if replace {
 				v = k.reset(v)
 			}
-			if err := change(ctx, c, v); err != nil {
+			if err := applyFlags(ctx, c, v); err != nil {
 				return err
 			}
 			v, warnings, err := k.table(c.client.ACL).Update(ctx, id, v)

@@ -52,7 +52,7 @@ func editPolicy(fs *flag.FlagSet, _ bool) editFunc[client.Policy] {
 
 // readTextFlag is like readData, but for a flag whose value is text. It returns an
 // error rather than truncating, because truncated rules might allow more than intended.
-func readTextFlag(c *invocation, option, value string) (string, error) {
+func readTextFlag(c *invocation, flagName, value string) (string, error) {
 	b, err := readData(value, c.stdin)
 	if len(b) > kv.MaxValue {
 		err = fmt.Errorf("the value is larger than %d bytes", kv.MaxValue)
@@ -61,7 +61,7 @@ func readTextFlag(c *invocation, option, value string) (string, error) {
 		b, err = textfile.ToUTF8(b)
 	}
 	if err != nil {
-		return "", fmt.Errorf("-%s: %w", option, err)
+		return "", fmt.Errorf("-%s: %w", flagName, err)
 	}
 	return string(b), nil
 }

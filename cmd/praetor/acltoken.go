@@ -61,13 +61,13 @@ func editToken(fs *flag.FlagSet, update bool) editFunc[client.Token] {
 }
 
 func createToken(fs *flag.FlagSet) action {
-	t, change, out := new(client.Token), editToken(fs, false), tokenKind.printer(fs)
+	t, applyFlags, out := new(client.Token), editToken(fs, false), tokenKind.printer(fs)
 	fs.StringVar(&t.AccessorID, "accessor", "", "`UUID` to use as the AccessorID (default: random)")
 	fs.StringVar(&t.SecretID, "secret", "", "`UUID` to use as the SecretID (default: random)")
 	fs.BoolVar(&t.Local, "local", false, "make the token valid only in this datacenter")
 	ttl := fs.Duration("expires-ttl", 0, "expire the token after this `duration`, at least 1m (default: never)")
 	return func(ctx context.Context, c *invocation) error {
-		if err := change(ctx, c, t); err != nil {
+		if err := applyFlags(ctx, c, t); err != nil {
 			return err
 		}
 		if t.Empty() {

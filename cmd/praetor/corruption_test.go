@@ -156,10 +156,10 @@ func TestServerWithCorruptLogFailsWithAdvice(t *testing.T) {
 
 // checkLogUnchanged checks that the logs in two data directories are identical except
 // for the flipped bit.
-func checkLogUnchanged(t *testing.T, dir, other, file string, offset int) {
+func checkLogUnchanged(t *testing.T, dir, copyDir, file string, offset int) {
 	t.Helper()
 	want, _ := filepath.Glob(filepath.Join(dir, "raft", "*"))
-	got, _ := filepath.Glob(filepath.Join(other, "raft", "*"))
+	got, _ := filepath.Glob(filepath.Join(copyDir, "raft", "*"))
 	if len(want) != len(got) {
 		t.Errorf("files after the failed start = %v, want %v", got, want)
 		return

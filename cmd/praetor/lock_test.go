@@ -251,9 +251,9 @@ func testLockLeaderFailover(t *testing.T, all []*agentProcess) {
 	originalSession := lockHolder(t, client, "long")
 	pastLockTimeout := time.After(12 * time.Second) // a lock is lost after 10s without contact
 	leader.kill()
-	for _, r := range lockers {
-		if code := r.wait(t); code != 0 {
-			t.Errorf("a locker: exit %d: %s", code, &r.out)
+	for _, locker := range lockers {
+		if code := locker.wait(t); code != 0 {
+			t.Errorf("a locker: exit %d: %s", code, &locker.out)
 		}
 	}
 	leader.run()

@@ -118,7 +118,7 @@ func (g *Guard) startLookup(secret string, cacheResult bool) *lookup {
 		return l
 	}
 	l, sent := &lookup{done: make(chan struct{})}, g.uptime()
-	if known, _ := r.cache.Get(digest, sent); known.Token == nil && len(r.inFlight) >= maxLookups {
+	if cached, _ := r.cache.Get(digest, sent); cached.Token == nil && len(r.inFlight) >= maxLookups {
 		l.err = state.ErrBusy
 		close(l.done)
 		return l

@@ -279,8 +279,8 @@ func (d *externalDefinition) UnmarshalJSON(b []byte) error {
 	var typed externalFields
 	dst := decodeTarget{v: reflect.ValueOf(&typed).Elem()}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		target, known := dst.find(strings.TrimSuffix(name, "Duration")) // "IntervalDuration" is "Interval"
-		if !known {
+		target, typedJSON := dst.find(strings.TrimSuffix(name, "Duration")) // "IntervalDuration" is "Interval"
+		if !typedJSON {
 			continue
 		}
 		if err := json.Unmarshal(fields[name], target); err != nil && target != nil {
@@ -288,11 +288,11 @@ func (d *externalDefinition) UnmarshalJSON(b []byte) error {
 		}
 		delete(fields, name)
 	}
-	known, err := json.Marshal(typed)
+	typedJSON, err := json.Marshal(typed)
 	if err != nil {
 		return err
 	}
-	if err := json.Unmarshal(known, &fields); err != nil {
+	if err := json.Unmarshal(typedJSON, &fields); err != nil {
 		return err
 	}
 	if len(fields) == 0 {

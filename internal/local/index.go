@@ -95,7 +95,7 @@ func (s *State) indexService(svc *service) {
 func (s *State) indexNode() { s.indexes.setSynced(radix.Key("", ""), s.node.synced) }
 
 func (x *indexes) setSynced(key string, synced bool) {
-	if _, ok := x.unsynced.Get(key, nil); ok != synced {
+	if _, inUnsynced := x.unsynced.Get(key, nil); inUnsynced != synced {
 		return
 	}
 	if synced {

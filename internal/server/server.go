@@ -92,12 +92,12 @@ const retryInterval = 50 * time.Millisecond
 // if there is none.
 func New(now time.Duration, cfg Config, stored raft.Stored, snapshot *state.View) (*Server, error) {
 	cfg.setDefaults()
-	var got uint64
+	var snapshotIndex uint64
 	if snapshot != nil {
-		got = snapshot.Index
+		snapshotIndex = snapshot.Index
 	}
-	if want := uint64(stored.Snapshot.Index); got != want {
-		return nil, fmt.Errorf("server: the snapshot is at index %d, but the log expects a snapshot at index %d", got, want)
+	if want := uint64(stored.Snapshot.Index); snapshotIndex != want {
+		return nil, fmt.Errorf("server: the snapshot is at index %d, but the log expects a snapshot at index %d", snapshotIndex, want)
 	}
 	s := &Server{
 		cfg:         cfg,

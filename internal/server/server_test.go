@@ -67,17 +67,17 @@ func TestBootstrapSurvivesRestartBeforeElection(t *testing.T) {
 func TestHeldBootstrapJoinsExistingCluster(t *testing.T) {
 	holdBootstrap := func(_ int, c *Config) { c.Bootstrap, c.HoldBootstrap = true, true }
 	g := &serverGroup{t: t, responses: map[RequestID][]Response{}}
-	second := g.start(0, holdBootstrap, diskLog{})
+	held := g.start(0, holdBootstrap, diskLog{})
 	g.advance(time.Minute)
-	if second.raft.LastIndex() > 0 {
+	if held.raft.LastIndex() > 0 {
 		t.Fatal("server bootstrapped before any other server responded")
 	}
-	first := g.start(1, func(_ int, c *Config) { c.Bootstrap = true }, diskLog{})
-	g.waitUntil("the first server is the leader", 5*time.Second, first.isLeader)
-	second.Join(g.now, first.cfg.Gossip.Addr)
+	founder := g.start(1, func(_ int, c *Config) { c.Bootstrap = true }, diskLog{})
+	g.waitUntil("the first server is the leader", 5*time.Second, founder.isLeader)
+	held.Join(g.now, founder.cfg.Gossip.Addr)
 	g.drain()
 	g.waitUntil("the second server is a voter in the first server's cluster", 20*time.Second, func() bool {
-		return first.raft.Config().IsVoter(second.cfg.ID)
+		return founder.raft.Config().IsVoter(held.cfg.ID)
 	})
 }
 

@@ -11,8 +11,8 @@ import (
 // This test runs the example in the doc comment of type freshness, followed by other
 // kinds of messages.
 func TestViewAgeFollowsAppliedCommitIndex(t *testing.T) {
-	var c freshness
-	c.currentAt.Store(never)
+	var f freshness
+	f.currentAt.Store(never)
 	for _, step := range []struct {
 		now     time.Duration
 		term    raft.Term
@@ -36,10 +36,10 @@ func TestViewAgeFollowsAppliedCommitIndex(t *testing.T) {
 		{13, 6, raft.AppendRequest{Commit: 1030}, state.View{Index: 1030, Term: 6}, 0}, // the clock goes back; the age is never negative
 	} {
 		if step.message != nil {
-			c.observe(step.now, step.term, step.message)
+			f.observe(step.now, step.term, step.message)
 		}
-		c.advance(&step.view)
-		if got := c.age(step.now); got != step.age {
+		f.advance(&step.view)
+		if got := f.age(step.now); got != step.age {
 			t.Fatalf("at %v, after %v with %+v: age %v, want %v", int64(step.now), step.message, step.view, got, step.age)
 		}
 	}

@@ -73,7 +73,7 @@ func TestRaisedLevelIsSavedInNewerSnapshotVersion(t *testing.T) {
 			t.Fatal(err)
 		}
 		version := buf.Bytes()[4+len(viewMagic)]
-		if old := version <= viewVersion; old != (level == 0) {
+		if isOldVersion := version <= viewVersion; isOldVersion != (level == 0) {
 			t.Errorf("level %d: saved as unexpected version %d", level, version)
 		}
 		if got, err := LoadView(&buf); err != nil || got.Level != level {

@@ -147,13 +147,13 @@ func (r *rig) checkAppendable() {
 func (r *rig) crashWhileOpening(rng *rand.Rand) {
 	r.t.Helper()
 	n := rng.IntN(8)
-	failNthOp := func(op disk.Op) disk.Fault {
+	failAfterNOps := func(op disk.Op) disk.Fault {
 		if n--; n < 0 {
 			return disk.Fault{Kind: faultFor(op.Kind)}
 		}
 		return disk.Fault{}
 	}
-	r.disk.Fault = failNthOp
+	r.disk.Fault = failAfterNOps
 	if w, _, err := wal.Open(r.disk, wal.Options{SegmentSize: r.segmentSize}); err == nil {
 		w.Close()
 	}

@@ -136,11 +136,11 @@ func parseHeader(seg []byte, seed, prev checksum, offset int64) (header, parseRe
 		offset: int64(field(8)), durable: int64(field(12)),
 		prev: checksum(field(16)), payloadCRC: checksum(field(20)), crc: checksum(field(24)),
 	}
-	valid := b[31] == endMark && string(b[28:31]) == "rec" && h.crc == updateChecksum(seed, b[:24])
+	checksumOK := b[31] == endMark && string(b[28:31]) == "rec" && h.crc == updateChecksum(seed, b[:24])
 	switch {
-	case !valid && h.offset != offset && h.prev != prev:
+	case !checksumOK && h.offset != offset && h.prev != prev:
 		return header{}, parseResult{verdict: recordForeign, reason: "not a record of this log"}
-	case !valid:
+	case !checksumOK:
 		return header{}, parseResult{verdict: recordCorrupt, reason: "record header checksum mismatch"}
 	case h.offset != offset:
 		return header{}, parseResult{verdict: recordCorrupt, reason: "record belongs at a different offset"}

@@ -53,8 +53,8 @@ func TestStoryMustViolateExpectedInvariant(t *testing.T) {
 		{"the rule", "a bug", "without a bug"},
 	} {
 		k := Kill{Bug: Bug{Name: "b", Checker: c.checker, Story: "wait 1s\n"}}
-		h := &bugTester{builder: &b, clean: program{file, c.clean}}
-		err := h.runStory(context.Background(), program{file, "b"}, &k)
+		tester := &bugTester{builder: &b, clean: program{file, c.clean}}
+		err := tester.runStory(context.Background(), program{file, "b"}, &k)
 		if c.want == "" && (err != nil || k.ScenarioRule != "the rule") || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("case %+v: error %v, invariant %q", c, err, k.ScenarioRule)
 		}

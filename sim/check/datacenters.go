@@ -72,8 +72,8 @@ const (
 
 // Answered checks the latency of a client's write to its own datacenter.
 func (c *datacenterChecker) Answered(op *history.Op, a Agent) {
-	done := op.Outcome == history.Acked || op.Outcome == history.Unmet
-	if a == nil || a.Host().Datacenter() == "" || !op.Kind.Writes() || op.Datacenter != "" || done && op.End-op.Begin < localWriteLimit {
+	completed := op.Outcome == history.Acked || op.Outcome == history.Unmet
+	if a == nil || a.Host().Datacenter() == "" || !op.Kind.Writes() || op.Datacenter != "" || completed && op.End-op.Begin < localWriteLimit {
 		return
 	}
 	for _, h := range c.Hosts() {

@@ -102,15 +102,15 @@ func (c *deathChecker) Gossiped(a Agent, packets []swim.Packet) {
 	if len(*unreported) == 0 {
 		return
 	}
-	for _, p := range packets {
-		*unreported = slices.DeleteFunc(*unreported, func(f detectedFailure) bool { return containsUpdate(p.Data, swim.Dead, f.name) })
+	for _, m := range packets {
+		*unreported = slices.DeleteFunc(*unreported, func(f detectedFailure) bool { return containsUpdate(m.Data, swim.Dead, f.name) })
 		for i := range *unreported {
 			(*unreported)[i].packetsLeft--
 		}
 	}
 	*unreported = slices.DeleteFunc(*unreported, func(f detectedFailure) bool {
-		p, _ := a.Member(f.name)
-		stillDead := p.State == swim.Dead && p.Incarnation == f.incarnation
+		m, _ := a.Member(f.name)
+		stillDead := m.State == swim.Dead && m.Incarnation == f.incarnation
 		if stillDead && f.packetsLeft <= 0 {
 			c.Fail(ruleFailureGossiped, []string{a.Host().Name(), f.name}, "%s declared %s dead, then sent %d packets without that update", a.Host().Name(), f.name, gossipWithinPackets)
 		}

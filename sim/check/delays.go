@@ -89,17 +89,17 @@ func (c *latencyChecker) checkResponses(a Agent) {
 
 func (c *latencyChecker) checkSynced(a Agent) {
 	h, prev := a.Host(), c.syncs.of(a)
-	all := runningServers(c)
-	i := slices.IndexFunc(all, func(l Agent) bool { return l.Server().Status().Leading && l.Host().Group() == h.Group() })
+	servers := runningServers(c)
+	i := slices.IndexFunc(servers, func(l Agent) bool { return l.Server().Status().Leading && l.Host().Group() == h.Group() })
 	if i < 0 || h.Leaving() || !c.faultFree() {
 		*prev = syncProgress{}
 		return
 	}
-	inAgent, inCatalog := describeAgent(a), describeCatalog(all[i].Server().View().Catalog, h.Name())
+	inAgent, inCatalog := describeAgent(a), describeCatalog(servers[i].Server().View().Catalog, h.Name())
 	mismatched, changed := difference(inAgent, inCatalog), difference(inAgent, prev.previous)
-	for _, text := range without(prev.unsynced, changed) {
-		if slices.Contains(mismatched, text) && prev.samples > 1 {
-			c.Fail(rulePromptSync, hostNames(h, all[i].Host()), "%s was added or removed at least %v ago; the agent has %s, the catalog has %s", text, sampleInterval, formatList(inAgent), formatList(inCatalog))
+	for _, desc := range without(prev.unsynced, changed) {
+		if slices.Contains(mismatched, desc) && prev.samples > 1 {
+			c.Fail(rulePromptSync, hostNames(h, servers[i].Host()), "%s was added or removed at least %v ago; the agent has %s, the catalog has %s", desc, sampleInterval, formatList(inAgent), formatList(inCatalog))
 		}
 	}
 	*prev = syncProgress{samples: prev.samples + 1, previous: inAgent, unsynced: without(changed, without(changed, mismatched))}

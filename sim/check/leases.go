@@ -138,10 +138,10 @@ type barrierChecker struct {
 // startRead records the index that a read must see and returns a function that checks
 // it.
 func (c *barrierChecker) startRead(a Agent, mode state.ReadMode) func(error) {
-	applied := uint64(len(*c.log.clusters.of(c.log.disks.clusterOf(a))))
+	minIndex := uint64(len(*c.log.clusters.of(c.log.disks.clusterOf(a))))
 	return func(err error) {
-		if err == nil && mode != state.Stale && a.Server().View().Index < applied {
-			c.Fail(ruleBarrier, hostNames(a.Host()), "%s reads at index %d, but a server had applied %d when the read started", a.Host().Name(), raft.Index(a.Server().View().Index), raft.Index(applied))
+		if err == nil && mode != state.Stale && a.Server().View().Index < minIndex {
+			c.Fail(ruleBarrier, hostNames(a.Host()), "%s reads at index %d, but a server had applied %d when the read started", a.Host().Name(), raft.Index(a.Server().View().Index), raft.Index(minIndex))
 		}
 	}
 }

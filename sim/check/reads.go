@@ -32,14 +32,14 @@ type floors struct {
 	all      []history.Floor
 }
 
-func (c *orderChecker) floorsOf(n int) *floors {
-	f := c.groups[n]
+func (c *orderChecker) floorsOf(group int) *floors {
+	f := c.groups[group]
 	if f == nil {
 		if c.groups == nil {
 			c.groups = map[int]*floors{}
 		}
 		f = &floors{position: map[string]int{}}
-		c.groups[n] = f
+		c.groups[group] = f
 	}
 	return f
 }

@@ -161,12 +161,12 @@ func (c *registryChecker) checkStatus(a Agent, r *checkResults, chk local.CheckS
 	if chk.Check.Status != r.status {
 		c.Fail(ruleResults, hostNames(h), "%s is %s, want %s based on its results; the last result arrived %v ago", chk.Definition.ID, chk.Check.Status, r.status, a.Now()-r.updatedAt)
 	}
-	switch after := chk.Definition.Policy.DeregisterAfter; {
+	switch deregisterAfter := chk.Definition.Policy.DeregisterAfter; {
 	case r.status != catalog.Critical:
 		r.criticalSince = 0
 	case r.criticalSince == 0:
 		r.criticalSince = a.Now()
-	case after > 0 && overdue(r.criticalSince+after):
+	case deregisterAfter > 0 && overdue(r.criticalSince+deregisterAfter):
 		c.Fail(ruleResults, hostNames(h), "%s has been critical for %v, but its service is still registered", chk.Definition.ID, a.Now()-r.criticalSince)
 	}
 }

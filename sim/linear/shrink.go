@@ -90,12 +90,12 @@ func removeOps(ops []Op, drop []bool) (rest []Op, ok bool) {
 		}
 	}
 	for i, op := range ops {
-		wantsRemoved := op.Kind == CAS && indexes[op.Want]
-		if op.Kind == Get && op.Index > 0 && values[op.Value] || wantsRemoved && op.Failed && op.Want > 0 {
+		expectsRemovedWrite := op.Kind == CAS && indexes[op.Want]
+		if op.Kind == Get && op.Index > 0 && values[op.Value] || expectsRemovedWrite && op.Failed && op.Want > 0 {
 			drop[i] = true
 		}
 		if !drop[i] {
-			op.assumeConditionHolds = op.assumeConditionHolds || wantsRemoved && !op.Failed && !h.spare[i]
+			op.assumeConditionHolds = op.assumeConditionHolds || expectsRemovedWrite && !op.Failed && !h.spare[i]
 			rest = append(rest, op)
 		}
 	}

@@ -181,10 +181,10 @@ func (s *State) resolve(idOrName string) *catalog.Query {
 	}
 	var best *catalog.Query
 	for _, q := range selectRows(s.queries, nil) {
-		switch template := q.Template.Type != ""; {
-		case !template && foldCase(q.Name) == foldCase(idOrName):
+		switch isTemplate := q.Template.Type != ""; {
+		case !isTemplate && foldCase(q.Name) == foldCase(idOrName):
 			return q
-		case template && strings.HasPrefix(foldCase(idOrName), foldCase(q.Name)) && (best == nil || len(q.Name) > len(best.Name)):
+		case isTemplate && strings.HasPrefix(foldCase(idOrName), foldCase(q.Name)) && (best == nil || len(q.Name) > len(best.Name)):
 			best = q
 		}
 	}

@@ -243,7 +243,7 @@ func queryQuestions() []Question {
 // describeRanking returns the sorted instance names, followed by the instances'
 // distances from the query's Near node. The distances are in list order unless sorted
 // is set.
-func (s *State) describeRanking(q *catalog.Query, list []catalog.Instance, sorted bool) []string {
+func (s *State) describeRanking(q *catalog.Query, list []catalog.Instance, sortDistances bool) []string {
 	names := sortedSet(mapSlice(list, func(i catalog.Instance) string { return i.Node.Node + "/" + i.Service.ID }))
 	from := s.coordinates[foldCase(q.Service.Near)]
 	if from == nil {
@@ -259,7 +259,7 @@ func (s *State) describeRanking(q *catalog.Query, list []catalog.Instance, sorte
 			return int64(from.Coord.DistanceTo(to.Coord))
 		}
 	})
-	if sorted {
+	if sortDistances {
 		slices.Sort(distances)
 	}
 	return append(names, fmt.Sprint(distances))

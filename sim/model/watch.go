@@ -88,13 +88,13 @@ func (w *Watch) See(v *state.View, single bool) *Problem {
 // states, or nil.
 func Compare(got, want *state.View) *Problem {
 	for _, q := range Questions {
-		a, i := q.Ask(got, nil)
-		b, j := q.Ask(want, nil)
-		if !equivalent(a, b) {
-			return newProblem(WrongAnswer, "%s: got %s, want %s", q.Name, summarize(a), summarize(b))
+		gotResult, gotIndex := q.Ask(got, nil)
+		wantResult, wantIndex := q.Ask(want, nil)
+		if !equivalent(gotResult, wantResult) {
+			return newProblem(WrongAnswer, "%s: got %s, want %s", q.Name, summarize(gotResult), summarize(wantResult))
 		}
-		if i != j {
-			return newProblem(WrongIndex, "%s: index = %d, want %d", q.Name, i, j)
+		if gotIndex != wantIndex {
+			return newProblem(WrongIndex, "%s: index = %d, want %d", q.Name, gotIndex, wantIndex)
 		}
 	}
 	if !reflect.DeepEqual(got.Catalog.Usage(), want.Catalog.Usage()) || got.Autopilot != want.Autopilot {

@@ -67,13 +67,13 @@ func parseSyntax(usage string) syntax {
 	for i := 0; i < len(words); i++ {
 		optional = optional || words[i][0] == '['
 		w := strings.Trim(words[i], "[]")
-		names, kind, named := strings.Cut(w, "=")
+		optionNames, values, isOption := strings.Cut(w, "=")
 		switch {
 		case w == "->":
 			s.allowsArrow = true
-		case named:
-			for name := range strings.SplitSeq(names, "|") {
-				s.options[name] = strings.Split(kind, "|")
+		case isOption:
+			for name := range strings.SplitSeq(optionNames, "|") {
+				s.options[name] = strings.Split(values, "|")
 			}
 		case slices.Contains(keywords, w):
 			i++

@@ -28,8 +28,8 @@ type skew struct {
 const never = time.Duration(1 << 60)
 
 // toLocal converts a world time to the clock's reading.
-func (c clock) toLocal(world time.Duration) time.Duration {
-	d := int64(world - c.start)
+func (c clock) toLocal(worldTime time.Duration) time.Duration {
+	d := int64(worldTime - c.start)
 	return c.offset + time.Duration(d+d/fault.Million*int64(c.drift)+d%fault.Million*int64(c.drift)/fault.Million)
 }
 

@@ -53,7 +53,7 @@ func (r *runner) condition(args []string) (condition, error) {
 	case "status":
 		return equals(leader, args[3], func(h *host) string { return statusWord(h.proc.instanceStatus(args[1], args[2])) }), nil
 	case "session":
-		return exists(func(h *host) bool { x, _ := view(h).KV.Session(args[1], nil); return x != nil }), nil
+		return exists(func(h *host) bool { sess, _ := view(h).KV.Session(args[1], nil); return sess != nil }), nil
 	case "node":
 		return exists(func(h *host) bool { n, _ := view(h).Catalog.Node(args[1], nil); return n != nil }), nil
 	case "lock":

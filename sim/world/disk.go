@@ -65,9 +65,9 @@ func loadSnapshot(w *wal.WAL) (*state.View, error) {
 // that a crashPoint can interrupt it.
 func (s *storage) Enqueue(jobs ...diskqueue.Job) {
 	for _, j := range jobs {
-		if do, at := j.Do, diskStage(j.Stage); at != "" {
+		if do, stage := j.Do, diskStage(j.Stage); stage != "" {
 			j.Do = func() error {
-				defer s.proc.host.faults.enterStage(at)()
+				defer s.proc.host.faults.enterStage(stage)()
 				return do()
 			}
 		}

@@ -354,8 +354,8 @@ func (p program) rewrite(msg []byte) []byte {
 }
 
 func updateChecksum(msg []byte) {
-	version := crc32.Checksum(msg[:gossipChecksumOffset], castagnoli)
-	binary.BigEndian.PutUint32(msg[gossipChecksumOffset:], crc32.Update(version, castagnoli, msg[gossipBodyOffset:]))
+	crc := crc32.Checksum(msg[:gossipChecksumOffset], castagnoli)
+	binary.BigEndian.PutUint32(msg[gossipChecksumOffset:], crc32.Update(crc, castagnoli, msg[gossipBodyOffset:]))
 }
 
 // timing holds an agent's timeouts, which take effect when it next starts. They

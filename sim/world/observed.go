@@ -192,15 +192,15 @@ func (w *world) recordImpairments() {
 
 // everyLink reports whether the profiles of all links within datacenters satisfy ok. It
 // returns false if the topology adds more than 100 ms to any of those links.
-func (w *world) everyLink(ok func(*profile) bool) bool {
+func (w *world) everyLink(accept func(*profile) bool) bool {
 	for _, h := range w.hosts {
 		for _, l := range h.links {
-			if l != nil && !l.leavesDatacenter() && (l.override != nil && !ok(l.override) || l.distance > 100*time.Millisecond) {
+			if l != nil && !l.leavesDatacenter() && (l.override != nil && !accept(l.override) || l.distance > 100*time.Millisecond) {
 				return false
 			}
 		}
 	}
-	return ok(&w.net.base)
+	return accept(&w.net.base)
 }
 
 // Clear reports whether the network is fault-free: no link has a fault rate, a

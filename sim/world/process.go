@@ -66,11 +66,11 @@ func newProcess(h *host) (*process, error) {
 	if h.load.cost > 0 {
 		p.cpu = &cpu{cost: h.load.cost, slowCause: h.load.cause}
 	}
-	start := p.startServer
+	startAgent := p.startServer
 	if h.spec.client {
-		start = p.startClient
+		startAgent = p.startClient
 	}
-	err := start()
+	err := startAgent()
 	if err == nil {
 		p.registry, err = newRegistryDriver(p)
 	}

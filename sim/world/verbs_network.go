@@ -29,36 +29,36 @@ func (r *runner) setLink(st scenario.Step) error {
 }
 
 // parseProfile returns f with the step's options applied.
-func (r *runner) parseProfile(st scenario.Step, f profile) (_ profile, err error) {
-	if f.delay, err = st.Duration("delay", f.delay); err != nil {
-		return f, err
+func (r *runner) parseProfile(st scenario.Step, p profile) (_ profile, err error) {
+	if p.delay, err = st.Duration("delay", p.delay); err != nil {
+		return p, err
 	}
-	if f.jitter, err = st.Duration("jitter", f.jitter); err != nil {
-		return f, err
+	if p.jitter, err = st.Duration("jitter", p.jitter); err != nil {
+		return p, err
 	}
 	for k := range fault.NetworkRates {
 		if s, ok := st.Named[k.String()]; ok {
-			if f.rates[k], err = parsePercent(s); err != nil {
-				return f, err
+			if p.rates[k], err = parsePercent(s); err != nil {
+				return p, err
 			}
 		}
 	}
 	if _, ok := st.Named["bandwidth"]; ok {
 		n, err := st.Number("bandwidth")
 		if err != nil {
-			return f, err
+			return p, err
 		}
-		f.bandwidth, f.bandwidthCause = int64(n), r.injectIf(n > 0, fault.SlowLink)
+		p.bandwidth, p.bandwidthCause = int64(n), r.injectIf(n > 0, fault.SlowLink)
 	}
 	if _, ok := st.Named["delay"]; ok || st.Named["jitter"] != "" {
-		f.delayCause = r.injectIf(f.slowerThan(lanProfile), fault.Delay)
+		p.delayCause = r.injectIf(p.slowerThan(lanProfile), fault.Delay)
 	}
-	return f, nil
+	return p, nil
 }
 
 // injectIf injects and fires a lasting fault if on is true. Otherwise it returns nil.
-func (w *world) injectIf(on bool, f fault.Kind) *injection {
-	if !on {
+func (w *world) injectIf(enabled bool, f fault.Kind) *injection {
+	if !enabled {
 		return nil
 	}
 	inj := w.inject(f)

@@ -106,33 +106,33 @@ func load(args []string, env Environment) (*Config, []string, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	c := defaults()
+	b := defaults()
 	if a.dev {
-		c.applyDevDefaults()
+		b.applyDevDefaults()
 	}
-	if err := c.applyFlags(a.beforeFiles); err != nil {
+	if err := b.applyFlags(a.beforeFiles); err != nil {
 		return nil, a.warnings, err
 	}
-	warnings, err := c.readFiles(a.files, a.defaultHCL, env)
+	warnings, err := b.readFiles(a.files, a.defaultHCL, env)
 	warnings = append(a.warnings, warnings...)
 	if err != nil {
 		return nil, warnings, err
 	}
-	if err := c.applyFlags(a.afterFiles); err != nil {
+	if err := b.applyFlags(a.afterFiles); err != nil {
 		return nil, warnings, err
 	}
 	for _, text := range a.hclSnippets {
-		w, err := c.merge("-hcl", true, []byte(text))
+		w, err := b.merge("-hcl", true, []byte(text))
 		if warnings = append(warnings, w...); err != nil {
 			return nil, warnings, err
 		}
 	}
-	if env.OtherMachine && c.Storage.Dir == "" {
-		c.Storage.Dir = UnknownDir
+	if env.OtherMachine && b.Storage.Dir == "" {
+		b.Storage.Dir = UnknownDir
 	}
-	warnings = append(warnings, c.warnings...)
-	more, err := c.finish(env)
-	return &c.Config, append(warnings, more...), err
+	warnings = append(warnings, b.warnings...)
+	more, err := b.finish(env)
+	return &b.Config, append(warnings, more...), err
 }
 
 func (b *builder) applyFlags(flags []func(*builder) error) error {

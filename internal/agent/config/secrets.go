@@ -58,7 +58,7 @@ func maskLine(line string) string {
 	schemaOnce.Do(func() { publicKeyCache = defaults().keys().publicKeys(map[string]bool{}) })
 	var b strings.Builder
 	key, previous := "", "" // the current key and the previous lexeme
-	copied, inList := 0, false
+	copiedUpTo, inList := 0, false
 	for _, span := range lexeme.FindAllStringIndex(line, -1) {
 		word, rest := line[span[0]:span[1]], strings.TrimLeft(line[span[1]:], " \t")
 		text := strings.Trim(word, `"'`)
@@ -77,13 +77,13 @@ func maskLine(line string) string {
 				key = ""
 			}
 		}
-		b.WriteString(line[copied:span[0]])
-		if copied, previous = span[1], word; !show {
+		b.WriteString(line[copiedUpTo:span[0]])
+		if copiedUpTo, previous = span[1], word; !show {
 			word = maskLexeme(word)
 		}
 		b.WriteString(word)
 	}
-	return b.String() + line[copied:]
+	return b.String() + line[copiedUpTo:]
 }
 
 // isHarmless reports whether text shows no sign of containing a secret. It treats '@',

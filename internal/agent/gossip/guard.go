@@ -252,16 +252,16 @@ func (g *Guard) recordDrop(from netip.AddrPort, err error) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	d := g.drops[dropErr.reason]
-	if d == nil {
-		d = &dropCounter{}
-		g.drops[dropErr.reason] = d
+	counter := g.drops[dropErr.reason]
+	if counter == nil {
+		counter = &dropCounter{}
+		g.drops[dropErr.reason] = counter
 	}
-	d.total++
+	counter.total++
 	if dropErr.reason == dropReplay {
 		return // not logged: networks can also duplicate datagrams
 	}
-	if times := d.Count(); times > 0 {
+	if times := counter.Count(); times > 0 {
 		g.log.Warn("gossip: dropped: "+dropErr.text, "from", from.Addr(), "times", times)
 	}
 }

@@ -155,9 +155,9 @@ func (p *Pool) SetTags(ctx context.Context, tags map[string]string) (err error) 
 }
 
 // Fire broadcasts a user event to the whole pool, including this agent.
-func (p *Pool) Fire(ctx context.Context, e swim.UserEvent) (fired swim.UserEvent, err error) {
-	if e := p.Loop.Call(ctx, func(now time.Duration) { fired, err = p.core.Fire(now, e) }); e != nil {
-		return fired, e
+func (p *Pool) Fire(ctx context.Context, event swim.UserEvent) (fired swim.UserEvent, err error) {
+	if loopErr := p.Loop.Call(ctx, func(now time.Duration) { fired, err = p.core.Fire(now, event) }); loopErr != nil {
+		return fired, loopErr
 	}
 	return fired, err
 }

@@ -69,13 +69,13 @@ func (r *Registry) restoreServices(now time.Duration) error {
 // restoreReports or the catalog, because the status in a definition applies only to the
 // first registration.
 func (r *Registry) restoreChecks(now time.Duration) error {
-	defined := map[string]bool{}
+	definedInFile := map[string]bool{}
 	for _, c := range r.state.Checks() {
-		defined[c.Check.CheckID] = c.Definition.Source == local.FromFile
+		definedInFile[c.Check.CheckID] = c.Definition.Source == local.FromFile
 	}
 	return r.eachFile(checksDir, func(b []byte) error {
 		d, err := local.DecodeCheck(b)
-		if err != nil || defined[d.ID] {
+		if err != nil || definedInFile[d.ID] {
 			return err
 		}
 		d.Status = ""

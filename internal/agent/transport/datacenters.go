@@ -135,12 +135,12 @@ func (d *Datacenters) Do(datacenter string, req *http.Request) (*http.Response, 
 	if err != nil {
 		return nil, err
 	}
-	traffic, err := d.traffic.begin(datacenter, isBlockingQuery(req))
+	tracked, err := d.traffic.begin(datacenter, isBlockingQuery(req))
 	if err != nil {
 		return nil, err
 	}
 	resp, err := d.send(pool, id, datacenter, req)
-	traffic.end(err, req.Context().Err() != nil)
+	tracked.end(err, req.Context().Err() != nil)
 	return resp, err
 }
 

@@ -157,13 +157,13 @@ func failWith(err error) func(*requestPath, context.Context) error {
 
 var interruptions = []interruption{
 	{name: "client disconnects while waiting", wantOnServer: "nothing", wantViaClient: "nothing", written: "",
-		requests: []string{blockingRequest, blockingRequestWithBody}, fault: blockAfter(func(w *requestPath) { w.conn.Close() }), wantCancel: true},
+		requests: []string{blockingRequest, blockingRequestWithBody}, fault: blockAfter(func(p *requestPath) { p.conn.Close() }), wantCancel: true},
 	{name: "client disconnects during a write", wantOnServer: "nothing", wantViaClient: "nothing", written: "maybe",
-		requests: []string{writeRequest, txnRequest}, fault: func(w *requestPath, _ context.Context) error { return w.conn.Close() }},
+		requests: []string{writeRequest, txnRequest}, fault: func(p *requestPath, _ context.Context) error { return p.conn.Close() }},
 	{name: "agent stops", wantOnServer: "500", wantViaClient: "500", written: "maybe",
-		requests: []string{readRequest, blockingRequest, blockingRequestWithBody, writeRequest, txnRequest}, fault: blockAfter(func(w *requestPath) { w.stop() })},
+		requests: []string{readRequest, blockingRequest, blockingRequestWithBody, writeRequest, txnRequest}, fault: blockAfter(func(p *requestPath) { p.stop() })},
 	{name: "upstream server stops", wantOnServer: "-", wantViaClient: "500", written: "maybe",
-		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: blockAfter(func(w *requestPath) { w.stopServer() })},
+		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: blockAfter(func(p *requestPath) { p.stopServer() })},
 	{name: "request body is truncated", wantOnServer: "400", wantViaClient: "400", written: "no", requests: []string{
 		"PUT /v1/kv/a HTTP/1.1\r\n" + truncatedBody, "PUT /v1/txn HTTP/1.1\r\n" + truncatedBody, "PUT /v1/snapshot HTTP/1.1\r\n" + truncatedBody,
 		"PUT /v1/catalog/register HTTP/1.1\r\n" + truncatedBody, "GET /v1/kv/a?index=7 HTTP/1.1\r\n" + truncatedBody,
@@ -180,9 +180,9 @@ var interruptions = []interruption{
 	{name: "handler panics", wantOnServer: "nothing", wantViaClient: "500", written: "maybe",
 		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: func(*requestPath, context.Context) error { panic("injected panic") }},
 	{name: "response is truncated", wantOnServer: "partial", wantViaClient: "partial or 500", written: "maybe",
-		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, handler: func(w http.ResponseWriter, _ *http.Request) {
-			_, _ = io.WriteString(w, strings.Repeat("x", 100_000))
-			_ = http.NewResponseController(w).Flush()
+		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, handler: func(rw http.ResponseWriter, _ *http.Request) {
+			_, _ = io.WriteString(rw, strings.Repeat("x", 100_000))
+			_ = http.NewResponseController(rw).Flush()
 			panic(http.ErrAbortHandler)
 		}},
 }

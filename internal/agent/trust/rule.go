@@ -64,12 +64,12 @@ type Rule struct {
 // Rule returns the current rule, which depends on the latest reload and on the members.
 func (p *Policy) Rule() Rule {
 	s := p.current.Load()
-	serverName := s.VerifyServerName || p.peersRequire(requiresServerName)
+	requireServerName := s.VerifyServerName || p.peersRequire(requiresServerName)
 	switch {
 	case s.RPC.VerifyIncoming:
-		return Rule{requireCert: true, requireServerName: serverName, allowKeyInstead: s.AutoEncrypt}
+		return Rule{requireCert: true, requireServerName: requireServerName, allowKeyInstead: s.AutoEncrypt}
 	case p.peersRequire(requiresCertificate) && len(s.rpc.cas) > 0:
-		return Rule{requireCert: true, requireServerName: serverName, allowKeyInstead: s.AutoEncrypt || p.peersRequire(acceptsKeyInstead)}
+		return Rule{requireCert: true, requireServerName: requireServerName, allowKeyInstead: s.AutoEncrypt || p.peersRequire(acceptsKeyInstead)}
 	}
 	return Rule{requireKey: p.keyNotRequiredReason() == ""}
 }

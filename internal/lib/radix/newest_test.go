@@ -59,17 +59,17 @@ func reload(tree Tree[uint64]) Tree[uint64] {
 // value.
 func TestNewestVisitsFewNodes(t *testing.T) {
 	tree, keys := New[uint64](), randomKeys(10_000)
-	for i, key := range keys {
+	for i, newestKey := range keys {
 		txn := tree.Txn()
-		txn.Insert(key, uint64(i+1))
+		txn.Insert(newestKey, uint64(i+1))
 		txn.SetTimestamp(uint64(i + 1))
 		tree = txn.Commit()
 	}
 	for name, tree := range map[string]Tree[uint64]{"written one by one": tree, "bulk-loaded": reload(tree)} {
-		for prefix, key := range map[string]string{"": keys[len(keys)-1], "app/": keys[len(keys)-1], keys[0][:8]: ""} {
+		for prefix, newestKey := range map[string]string{"": keys[len(keys)-1], "app/": keys[len(keys)-1], keys[0][:8]: ""} {
 			visited := 0
 			got := tree.Newest(prefix, 0, func(timestamp uint64) uint64 { visited++; return timestamp })
-			if visited > 1 || key != "" && got != uint64(len(keys)) {
+			if visited > 1 || newestKey != "" && got != uint64(len(keys)) {
 				t.Errorf("%s: Newest(%q) = %d after visiting %d values, want the latest timestamp after at most 1", name, prefix, got, visited)
 			}
 		}
