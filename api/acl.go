@@ -93,6 +93,7 @@ func (a *API) inPrimary(h handler) handler {
 // replicated to this datacenter, and in the primary datacenter otherwise.
 func (a *API) inReplicaOrPrimary(h handler) handler {
 	return func(c *call) (any, error) {
+		// The index is 0 until the replica is complete.
 		if a.cfg.Store.View().ACL.Copy.Index == 0 {
 			return a.inPrimary(h)(c)
 		}
@@ -164,6 +165,8 @@ func (a *API) putACLRow(c *call, op acl.Op, r acl.Row) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The warnings are computed from this server's state, which must first include the
+	// write.
 	if a.cfg.Access.CatchUp(c.r.Context()) == nil {
 		for _, warning := range a.cfg.Store.View().ACL.ShadowWarningsFor(acl.RefOf(stored), a.cfg.Datacenter) {
 			c.warn(warning)

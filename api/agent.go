@@ -59,6 +59,8 @@ func (a *API) agentMembers(c *call) (any, error) {
 	}
 	wan := c.params.flag("wan")
 	list := filterSlice(filterByACL(c, a.cfg.Agent.Members(wan), func(m Member) bool {
+		// In the WAN pool, members are named NODE.DATACENTER, but ACL rules name only
+		// the node.
 		if wan {
 			m.Name = strings.TrimSuffix(m.Name, "."+m.Tags["dc"])
 		}

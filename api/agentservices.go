@@ -204,8 +204,8 @@ func requireCheckID(id string) error {
 	return nil
 }
 
-// truncateOutput shortens check output to the catalog's limit and appends a marker if
-// it did so.
+// truncateOutput shortens check output that exceeds the catalog's limit, and marks the
+// cut at the end.
 func truncateOutput(output string) string {
 	const marker = " ... (cut)"
 	if len(output) <= catalog.MaxOutput {

@@ -177,6 +177,7 @@ func (a *API) serve(c *call, route *route) (status int) {
 	if s, ok := value.(stream); ok {
 		value = a.authorizedStream(c, s)
 	}
+	// If respond panics to abort the connection, complete stays false.
 	complete := false
 	defer func() { c.endCompression(complete) }()
 	status = c.respond(c.translateResult(value, a.cfg.Datacenter))

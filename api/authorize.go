@@ -22,6 +22,7 @@ func (a *API) authorize(c *call, route *route, perm *permission, useCache bool) 
 	if a.cfg.Access == nil || perm == public {
 		return nil
 	}
+	// Only LocalCaller recognizes the agent_recovery token.
 	c.permission, c.agentLocal = perm, route.local || perm == operatorOrRecovery
 	mayBeStale := isRead(c.r.Method) || route.path == txnPath // a transaction that writes is checked again later
 	if !route.local && !route.leaderless && !useCache && !(mayBeStale && a.canServeStale(c)) {

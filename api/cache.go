@@ -156,6 +156,7 @@ func (c *cache) refresh(ctx context.Context, key string, e *cacheEntry, r *http.
 		}
 		if resp.cacheable() {
 			backoff = minRefreshBackoff
+			// A query with ?index=0 would not block.
 			if index = resp.index; index < 1 {
 				index = 1
 			}

@@ -183,6 +183,7 @@ func parseCacheControl(header string) (cacheControl, error) {
 		case "must-revalidate":
 			cc.hasMaxAge, cc.maxAge = true, -1
 		case "max-age", "stale-if-error":
+			// 31 bits keep the duration from overflowing.
 			seconds, err := strconv.ParseUint(value, 10, 31)
 			if err != nil {
 				return cc, Invalidf("Invalid Cache-Control header %q: expected %s=SECONDS", header, name)

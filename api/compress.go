@@ -27,8 +27,8 @@ var compressors = func() chan *gzip.Writer {
 }()
 
 // startCompression makes c.write compress the response if the client accepts gzip and
-// the response is large enough, and reports whether it did so. A negative length
-// indicates a long response of unknown size.
+// the response is large enough. It reports whether the response will be compressed. A
+// negative length indicates a long response of unknown size.
 //
 // Responses to blocking queries that waited are not compressed, because one write may
 // wake thousands of clients and each response would be compressed separately.
@@ -76,6 +76,7 @@ func acceptsGzip(h http.Header) bool {
 	wildcard := false
 	for coding := range strings.SplitSeq(strings.Join(h.Values("Accept-Encoding"), ","), ",") {
 		name, weight, _ := strings.Cut(strings.ReplaceAll(coding, " ", ""), ";q=")
+		// A weight of 0, 0.0 or 0.000 rejects the coding.
 		accepted := strings.Trim(weight, "0.") != "" || weight == ""
 		switch name {
 		case "gzip":

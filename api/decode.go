@@ -79,6 +79,7 @@ func checkMeta(meta map[string]string) error {
 
 // checkAddresses rejects control characters in a service's addresses.
 func checkAddresses(address string, tagged map[string]catalog.ServiceAddress) error {
+	// Concatenate the addresses so that one check covers them all.
 	for _, tag := range slices.Sorted(maps.Keys(tagged)) {
 		address += tagged[tag].Address
 	}

@@ -29,8 +29,8 @@
 // The router is a table. It lists the methods of each path and, for each method, the
 // handler, the accepted query parameters and the required ACL permission.
 //
-// A handler returns a value or an error and does not write to the http.ResponseWriter.
-// statusOf maps errors to HTTP status codes.
+// A handler returns a value or an error. It may set headers, but does not write the
+// status or the body. statusOf maps errors to HTTP status codes.
 //
 // A client agent has no replicated state. It serves /v1/agent/ itself and passes every
 // other request unchanged to Config.Forward.

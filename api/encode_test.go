@@ -87,6 +87,8 @@ func TestChunkedResponseMatchesUnchunked(t *testing.T) {
 		if !bytes.Equal(w.Body.Bytes(), want) || !json.Valid(want) {
 			t.Errorf("%T: got %d bytes, want %d", v, w.Body.Len(), len(want))
 		}
+		// Only a response that fits in one chunk has a Content-Length. Each case is
+		// either shorter than one chunk or longer than two.
 		if hasLength := w.Header().Get("Content-Length") != ""; hasLength != (len(want) < chunkSize+chunkSize/2) {
 			t.Errorf("%T: %d bytes: chunked = %t, want the opposite", v, len(want), !hasLength)
 		}

@@ -58,6 +58,7 @@ func (a *API) eventFire(c *call) (any, error) {
 		e.Payload = payload
 	}
 	e, err = a.cfg.Agent.Fire(c.r.Context(), e)
+	// As in Consul, the response to firing an event has no Lamport time.
 	e.LTime = 0
 	return e, err
 }

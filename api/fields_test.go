@@ -75,6 +75,7 @@ func (e quantifierExpr) eval(v any) bool {
 	case []any:
 		for i, element := range collection {
 			values := []any{float64(i), element}
+			// With a single variable, bind only the element, not its index.
 			if evalInner(values[2-len(e.names):]...) != e.all {
 				return !e.all
 			}

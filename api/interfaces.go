@@ -99,7 +99,7 @@ type Pool interface {
 	// ForceLeave marks a failed member as left. If prune is set, it also removes the
 	// member from the member list. A server in another datacenter is named
 	// NODE.DATACENTER. ForceLeave returns a [NotFoundf] error if the member is unknown
-	// and an [Invalidf] error if it is alive.
+	// and [ErrAlive] if it is alive.
 	ForceLeave(ctx context.Context, name string, prune bool) error
 	// Keyring sends a keyring request to all live members and returns their responses,
 	// grouped by pool. It returns an [Invalidf] error if encryption is disabled.

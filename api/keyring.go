@@ -88,6 +88,7 @@ func (a *API) runKeyringOp(c *call, req keyring.Request) ([]Keyring, error) {
 		return nil, err
 	case req.Op == keyring.List:
 		rings = append(rings, relay.forEachDatacenter(req, relay.list)...)
+	// If Use or Remove failed locally, do not apply it in the other datacenters.
 	case !needsPrecheck || joinPoolErrors(rings) == nil:
 		if req.Op == keyring.Remove {
 			for i := range rings {

@@ -23,8 +23,8 @@ func withMeshDefaults(kept apitypes.KeptFields) apitypes.KeptFields {
 	return kept
 }
 
-// appendKeptFields appends the fields of m that are set, each preceded by a comma. It
-// is the slow path of appendService.
+// appendKeptFields appends the fields of kept that are set, each preceded by a comma.
+// It is the slow path of appendService.
 func appendKeptFields(b []byte, kept apitypes.KeptFields) []byte {
 	object, _ := json.Marshal(withMeshDefaults(kept)) // cannot fail: the fields were decoded from JSON
 	return append(append(b, ','), object[1:len(object)-1]...)

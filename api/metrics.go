@@ -190,8 +190,8 @@ type methodStats struct {
 }
 
 // trackedStatuses lists the status codes that are counted separately. 0 stands for
-// requests that a client agent forwarded to a server, and the last entry covers all
-// other codes.
+// requests that were forwarded to another agent, and the last entry covers all other
+// codes.
 var trackedStatuses = [...]int{200, 0, 400, 403, 404, 405, 409, 413, 429, 500, 503, -1}
 
 func (s *routeStats) forMethod(method string) *methodStats {

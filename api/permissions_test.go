@@ -224,6 +224,7 @@ func tryWithAllTokens(t *testing.T, request, required string, defaultAllow bool)
 			expect("own", i, false)
 		}
 	}
+	// An unknown token must be rejected, unless the route ignores tokens.
 	if rec, changed := try("wrong", -1); changed || (rec.Code == 403 && rec.Body.String() == "ACL not found\n") == (required == "nothing") {
 		t.Errorf("unexpected result for an unknown token: %d %s", rec.Code, rec.Body)
 	}

@@ -173,6 +173,7 @@ func (a *API) queryExecute(c *call, name string) (any, error) {
 	if limit := c.params.number("limit"); limit > 0 && limit < uint64(len(result.Instances)) {
 		result.Instances = result.Instances[:limit]
 	}
+	// A server that has not caught up since its restart cannot report an empty result.
 	if err := state.ConfirmAbsence(a.cfg.Store); len(result.Instances) == 0 && err != nil {
 		return nil, err
 	}

@@ -22,7 +22,8 @@ func TestBucketEnforcesRate(t *testing.T) {
 				admitted = append(admitted, now)
 			}
 		}
-		// Of all windows that end at j, the one that starts at i exceeds the rate the most.
+		// Move i so that, of all windows that end at j, the one that starts at i
+		// exceeds the rate the most.
 		i := 0
 		for j := range admitted {
 			if float64(j-i) < rate*admitted[j].Sub(admitted[i]).Seconds() {

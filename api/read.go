@@ -45,6 +45,7 @@ func (a *API) read(c *call, eval readFunc) (any, error) {
 	if r, ok := value.(abortRead); ok {
 		err = r.error
 	}
+	// A server that has not caught up since its restart cannot report data as absent.
 	if absenceErr := state.ConfirmAbsence(a.cfg.Store); absenceErr != nil && isEmpty(reflect.ValueOf(value)) {
 		err = cmp.Or(err, absenceErr)
 	}

@@ -168,6 +168,8 @@ func TestShutdownDoesNotWaitForBlockingQueries(t *testing.T) {
 func TestMetricsCountRequests(t *testing.T) {
 	now := time.Date(2030, 1, 2, 13, 0, 0, 0, time.UTC)
 	a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: apitest.NewStore(),
+		// Each call to Now advances the clock by 1 ms, which yields the latencies
+		// below.
 		Now: func() time.Time { now = now.Add(time.Millisecond); return now }})
 	get(a, "/v1/kv/a")
 	get(a, "/v1/kv/b")

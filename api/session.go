@@ -243,7 +243,7 @@ func (s *sessionRequest) makeNodeless(datacenter string) error {
 }
 
 // makeOutgoingSessionNodeless applies makeNodeless to a request before it is forwarded,
-// because the other datacenter may run an older release that does not do so.
+// because the other datacenter may run an older release that lacks this step.
 func makeOutgoingSessionNodeless(c *call, datacenter string) error {
 	req, err := c.decodeSession()
 	if err != nil || req.Node != "" {
@@ -259,8 +259,8 @@ func makeOutgoingSessionNodeless(c *call, datacenter string) error {
 
 // nodeChecks returns the node checks that a new session depends on. The request may
 // list them in NodeChecks, in the older Checks field, or in both. If NodeChecks is
-// omitted, the serfHealth check is included so that a lock cannot outlive its node. An
-// empty list, or a list that contains only "", means no checks.
+// omitted, the serfHealth check is included so that a lock cannot outlive its node,
+// unless Checks is an empty list. Check IDs that are "" are dropped.
 func nodeChecks(req sessionRequest) []string {
 	if req.NodeChecks == nil && (req.Checks == nil || len(req.Checks) > 0) {
 		req.NodeChecks = []string{catalog.SerfHealth}

@@ -40,6 +40,7 @@ func TestSessionBelongsToOriginatingAgent(t *testing.T) {
 		if rec.Code != 200 {
 			t.Fatalf("%d: %s", rec.Code, rec.Body)
 		}
+		// The body is {"ID":"..."}, so the ID follows the third quote.
 		id := strings.Split(rec.Body.String(), `"`)[3]
 		if session, _ := w.store.View().KV.Session(id, nil); session == nil || session.Node != tc.node {
 			t.Errorf("body %q: session = %+v, want node %s", tc.body, session, tc.node)

@@ -47,6 +47,7 @@ func (a *API) snapshotSave(c *call) (any, error) {
 		meta.Version = archive.OwnVersion
 	}
 	for _, s := range servers {
+		// In an archive, suffrage is 0 for a voter and 1 for a non-voter.
 		suffrage := 1
 		if s.Voter {
 			suffrage = 0
@@ -105,8 +106,8 @@ func (a *API) snapshotRestore(c *call) (any, error) {
 	}
 	if restoreErr != nil && u.size > 0 {
 		// Every server holds the chunks uploaded so far. Discard them now rather than
-		// waiting for the leader to do so. The client may have disconnected, so ignore
-		// the cancellation of its context.
+		// waiting for the leader to discard them. The client may have disconnected, so
+		// ignore the cancellation of its context.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.r.Context()), time.Second)
 		defer cancel()
 		_, _ = a.cfg.Store.Write(ctx, u.abort(u.id))
@@ -131,6 +132,7 @@ type upload struct {
 
 // newUpload returns an upload that uses the newest commands that all servers support.
 func newUpload(level state.Level, target state.RestoreTarget, random [32]byte) *upload {
+	// Set the lowest bit, because 0 is not a valid upload ID.
 	u := &upload{id: binary.LittleEndian.Uint64(random[:])>>1 | 1, checksum: sha256.New(), level: level}
 	if level < state.BackupLevel {
 		u.begin, u.chunk, u.commit, u.abort = state.BeginRestoreCommand, state.RestoreChunkCommand, state.CommitRestoreCommand, state.AbortRestoreCommand

@@ -167,6 +167,8 @@ func checkRejections(t *testing.T, a *api.API, path string) string {
 		send(method.Name, path+"?stale&consistent", 400)
 		params := "only the common parameters"
 		for i, p := range method.Parameters {
+			// Append the name after a comma, or replace the default text if it is the
+			// first.
 			params = map[bool]string{true: "", false: params + ", "}[i == 0] + p.Name
 		}
 		lines = append(lines, method.Name+" takes "+params)

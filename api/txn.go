@@ -73,6 +73,7 @@ func (a *API) txn(c *call) (any, error) {
 	}
 	a.setReadHeaders(c, v.ClientIndex())
 	out := v.ReadTxn(ops)
+	// A server that has not caught up since its restart cannot report data as absent.
 	if len(out.Errors) > 0 || len(out.Results) < len(ops) {
 		err = state.ConfirmAbsence(a.cfg.Store)
 	}

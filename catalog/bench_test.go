@@ -38,6 +38,8 @@ func BenchmarkCheckStatusChange(b *testing.B) {
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
 				txn := s.Txn()
+				// Each pass over the first 100 nodes sets the opposite status from the
+				// previous pass.
 				txn.Apply(uint64(nodes+i+1), registerWithStatus(i%100, []string{Critical, Passing}[i/100%2]))
 				s = txn.Commit()
 				txn.Notify()

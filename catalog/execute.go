@@ -73,6 +73,8 @@ func (s *State) Execute(q *Query, client QueryClient, remote Elsewhere, rng *ran
 			e.Silent++
 		}
 	}
+	// An incomplete list may lack a datacenter that the query would otherwise have
+	// tried.
 	if f := q.Service.Failover; remote.Incomplete && e.Failovers < f.NearestN+len(f.Datacenters)+len(f.Targets) {
 		e.Silent++
 	}
@@ -132,6 +134,7 @@ func (s *ServiceQuery) Selects(i Instance) bool {
 	}
 	for _, tag := range s.Tags {
 		tag, negated := strings.CutPrefix(tag, "!")
+		// Reject the instance if it lacks a required tag or has an excluded one.
 		if slices.ContainsFunc(i.Service.Tags, func(t string) bool { return strings.EqualFold(t, tag) }) == negated {
 			return false
 		}

@@ -98,9 +98,9 @@ func (t *Txn) flushMarks() {
 	t.marks.changed = t.marks.changed[:0]
 }
 
-// resultIsEmpty reports whether the result of a read is empty. Topics that take no name
-// always count as nonempty: there are only a few, so their marks never need to be
-// reaped.
+// resultIsEmpty reports whether the result of a read is empty. topicStatus and the
+// topics that take no name always count as nonempty: they have only a few marks, which
+// never need to be reaped.
 func (t *Txn) resultIsEmpty(kind topic, name string) bool {
 	isEmpty := false
 	switch kind {

@@ -9,6 +9,7 @@ import (
 func (n *referenceCatalog) setQuery(index uint64, op Op, q Query) bool {
 	id := strings.ToLower(q.ID)
 	old, exists := n.queries[id]
+	// Create requires that the query does not exist, and update that it does.
 	if exists == (op == OpCreateQuery) {
 		return false
 	}

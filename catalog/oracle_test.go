@@ -103,7 +103,8 @@ func (q *trackedRead) reportsChange(s *State) bool {
 
 // check repeats the read. It compares the result with the reference implementation,
 // compares the index with the previous one, and verifies that the waiter fired if and
-// only if the result changed.
+// only if the result changed. reaped means that the last command was a reap, which may
+// raise the index of an unchanged result.
 func (q *trackedRead) check(t *testing.T, s *State, n *referenceCatalog, logIndex uint64, reaped bool) {
 	t.Helper()
 	result, index := q.run(s, nil)
@@ -261,6 +262,7 @@ func TestStateMatchesReferenceImplementation(t *testing.T) {
 		if rng.IntN(50) == 0 { // EndSession is not a command; it runs as part of other log entries
 			txn.EndSession(index, "x")
 			n.endSession("x")
+			// Reaping up to index 0 has no effect, so the entry only ends the session.
 			c = Command{Op: OpReap}
 		}
 		err := txn.Apply(index, c)

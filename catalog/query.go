@@ -239,6 +239,7 @@ func (t *Txn) checkQuery(q *Query) error {
 		return fmt.Errorf("register query %q: %w: the name is the ID of another query", q.Name, ErrConflict)
 	}
 	holder, taken := t.names.Get(foldName(q.Name))
+	// The names view omits the empty name, but only one template may have it.
 	if p, ok := t.templates.Get(""); ok && q.Name == "" && q.Template.Type != "" {
 		holder, taken = foldName(p.query.ID), true
 	}
@@ -309,6 +310,7 @@ func (q *Query) Validate() error {
 	case q.Template.Type == "" && q.Template.Regexp != "":
 		err = fmt.Errorf("%w: Template.Type is missing; it must be %q", ErrInvalid, NamePrefixMatch)
 	case q.Template.Type == NamePrefixMatch:
+		// Expand with empty variables to detect malformed or unknown references.
 		_, err = q.Service.mapStrings(func(s string) (string, error) { return expand(s, variables{}.value) })
 	case q.Template.Type != "":
 		err = fmt.Errorf("%w: Template.Type %q is not %q", ErrInvalid, abbreviate(q.Template.Type), NamePrefixMatch)

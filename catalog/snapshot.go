@@ -53,6 +53,8 @@ func (s *State) write(w io.Writer) {
 		buf = writeFrame(appendIndexes(appendNode(buf, n), n.CreateIndex, n.ModifyIndex))
 	}
 	for k, v := range s.services.All("", nil) {
+		// The key is the node name, a separator and the service ID. Write only the node
+		// name.
 		buf = wire.AppendString(buf, k[:len(k)-len(radix.Separator)-len(v.ID)])
 		buf = writeFrame(appendIndexes(appendService(buf, v), v.CreateIndex, v.ModifyIndex))
 	}
@@ -87,6 +89,7 @@ func Load(src io.Reader) (*State, error) {
 	l.readFrames(h.coordinates, l.loadCoordinate)
 	l.readFrames(h.queries, l.loadQuery)
 	l.txn.finishCommand()
+	// Loading the rows set marks at index 0. Replace them with the saved marks.
 	l.txn.marks = marksTxn{live: radix.New[uint64]().Txn(), tombs: radix.New[uint64]().Txn(), floor: h.floor}
 	l.readFrames(h.live, func(r *wire.Reader) { l.loadMark(r, &l.txn.marks.live) })
 	l.readFrames(h.tombs, func(r *wire.Reader) { l.loadMark(r, &l.txn.marks.tombs) })

@@ -9,6 +9,7 @@ import (
 func TestResolveRejectsNameOverLimit(t *testing.T) {
 	txn := New().Txn()
 	if err := txn.Apply(1, Command{Op: OpCreateQuery, Query: &Query{ID: "t", Template: QueryTemplate{Type: NamePrefixMatch},
+		// "${name.full}" is 12 bytes long, so the template just fits in MaxName.
 		Service: ServiceQuery{Service: strings.Repeat("${name.full}", MaxName/12)}}}); err != nil {
 		t.Fatal(err)
 	}

@@ -154,7 +154,7 @@ type instanceRef struct{ node, service string }
 // rebuildStaleInstances rebuilds the instances that the command has changed.
 func (t *Txn) rebuildStaleInstances() {
 	slices.SortFunc(t.staleInstances, compareRefs)
-	rebuiltNode := "" // node whose instances are all rebuilt; its ref with service "" sorts first
+	rebuiltNode := "" // last node rebuilt in full; a node's ref with service "" sorts before its others
 	for _, ref := range slices.Compact(t.staleInstances) {
 		if ref.node == rebuiltNode {
 			continue

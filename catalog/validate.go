@@ -33,6 +33,7 @@ func (r Registration) Normalize() Registration {
 	for i, c := range r.Checks {
 		last[c.CheckID] = i
 	}
+	// DeleteFunc visits the checks in order, so i tracks the position of c.
 	i := -1
 	r.Checks = slices.DeleteFunc(r.Checks, func(c Check) bool { i++; return last[c.CheckID] != i })
 	return r

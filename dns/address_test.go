@@ -93,6 +93,8 @@ func TestAllRecordTypesAgreeForEveryTaggedAddress(t *testing.T) {
 	testdepth.SkipIfShort(t, "it tries 1,536 combinations of addresses")
 	for mask := range 128 {
 		for _, serviceAddr := range []string{"", "10.2.0.1", "fd02::1"} {
+			// Each pair is the node's mask and the service's mask. 63 selects all six
+			// tags.
 			for _, masks := range [][2]int{{mask, 0}, {0, mask}, {mask, mask}, {63, mask}} {
 				node := catalog.Node{Node: "n1", Address: "10.1.0.1", TaggedAddresses: map[string]string{}}
 				for tag, a := range taggedAddresses(masks[0], 1) {

@@ -136,9 +136,10 @@ func (c Config) normalize() (Config, error) {
 	return c, err
 }
 
-// maxZoneLen is the maximum length of a zone name, in bytes. A DNS name has at most 255
-// bytes, and the longest prefix that this package generates is for an IPv6 address in a
-// datacenter with a 63-letter name: 32 hex digits, ".addr.", 63 letters and a dot.
+// maxZoneLen is the maximum length of a zone name, in bytes. It leaves room within the
+// 255 bytes of a DNS name for the longest prefix that this package generates, which is
+// for an IPv6 address in a datacenter with a 63-letter name: 32 hex digits, ".addr.",
+// 63 letters and a dot.
 const maxZoneLen = 128
 
 func canonicalZone(key, name string) (string, error) {

@@ -10,8 +10,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// A Endpoint is the location of an instance: the target and port of an SRV record. Node is
-// the first part of the target, without ".node" and the zone.
+// An Endpoint is the location of an instance: the target and port of an SRV record.
+// Node is the first part of the target, without ".node" and the zone.
 type Endpoint struct {
 	Node string
 	Port uint16
@@ -22,8 +22,8 @@ type Endpoint struct {
 var ErrServerFailure = errors.New("dns: server failure")
 
 // Locate is an in-process DNS client. It looks up a service in the Handler's own
-// datacenter, as an SRV query over TCP would, and returns the locations in answer
-// order. It returns no locations if the service does not exist. The error is either
+// datacenter, as an SRV query over TCP would, and returns the endpoints in answer
+// order. It returns no endpoints if the service does not exist. The error is either
 // ErrServerFailure or a failure to encode or decode the reply.
 func (h *Handler) Locate(ctx context.Context, rng *rand.Rand, service string) ([]Endpoint, error) {
 	q := new(dns.Msg).SetQuestion(service+".service."+h.cfg.Domain, dns.TypeSRV)

@@ -129,6 +129,8 @@ func (l *lookup) nameServers(ctx context.Context) ([]record, error) {
 		}
 		name, ok := hostFQDN(inst.Node.Node, "node", dc, l.zone)
 		if !ok {
+			// The node's name is not a valid host name, so use a name that encodes its
+			// address.
 			name, ips = addrFQDN(first, dc, l.zone), [2]netip.Addr{first}
 		}
 		rr := &dns.NS{Hdr: header(l.owner, dns.TypeNS, ttl), Ns: name}
@@ -187,6 +189,7 @@ func (l *lookup) metaFunc(owner string, n *catalog.Node, ttl uint32) func() []dn
 // whereas Consul scanned all nodes (Consul issue 10577).
 func (l *lookup) reverseRecords(ctx context.Context, ip netip.Addr) ([]record, error) {
 	l.zone = l.h.cfg.Domain
+	// The SOA record of a negative answer is owned by the parent of the queried name.
 	parent, _ := dns.NextLabel(l.owner, 0)
 	l.apexName = l.owner[parent:]
 	dc := l.h.cfg.Datacenter

@@ -190,6 +190,8 @@ func isPartialReverseName(name string) bool {
 	if n < 0 || labels[n+1] != "arpa" {
 		return false
 	}
+	// A full address has addrLabels labels, each a number of the given base and bit
+	// size.
 	addrLabels, base, bits := 0, 0, 0
 	switch labels[n] {
 	case "in-addr":

@@ -30,6 +30,8 @@ func (l *lookup) preparedQueryRecords(ctx context.Context, dc, name string) ([]r
 		return nil, errNoName
 	}
 	if len(result.Execution.Instances) == 0 {
+		// A datacenter that did not respond may have instances, so NXDOMAIN could be
+		// wrong.
 		if result.Execution.Silent > 0 {
 			return nil, errUnavailable
 		}

@@ -72,6 +72,7 @@ func TestReplyFillsAdvertisedSize(t *testing.T) {
 	src := sourceWithInstances(t, 5000)
 	for advertised, want := range map[uint16]int{0: 512, 512: 512, 1232: 1232, 4096: 4096, 8192: 8192, 65535: maxUDPPayload} {
 		r := mustReply(t, DefaultConfig(), src, newQuery("web.service.consul.", dns.TypeA).SetEdns0(advertised, false))
+		// At 512 bytes, UDP.AnswerLimit caps the answer before the reply is full.
 		if size := r.Len(); advertised > 512 && size <= want-minRecordSize || size > want || !r.Truncated {
 			t.Errorf("advertised size %d: got %d bytes, tc=%v; want close to %d, and TC", advertised, size, r.Truncated, want)
 		}

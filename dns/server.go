@@ -216,6 +216,7 @@ func (s *Server) serveUDP(w dns.ResponseWriter, q *dns.Msg) {
 		return
 	}
 	if s.handler.Load().offersTCP(reply) {
+		// Keep the TC bit only if this client has no pending offer for the same query.
 		reply.Truncated = s.offers.add(time.Now(), offerFor(q, from))
 	}
 	if err := w.WriteMsg(reply); err != nil {

@@ -341,6 +341,7 @@ func TestClientThatDoesNotReadIsDisconnected(t *testing.T) {
 	}
 	frame := append(binary.BigEndian.AppendUint16(nil, uint16(len(packed))), packed...)
 	_ = conn.SetWriteDeadline(time.Now().Add(2 * time.Minute))
+	// Send queries without reading any reply until the server closes the connection.
 	for err == nil {
 		_, err = conn.Write(frame)
 	}
@@ -396,6 +397,7 @@ func TestLastRecursorIsTriedBeforeTimeout(t *testing.T) {
 			c.Recursion.Servers = append(c.Recursion.Servers, dead.LocalAddr().String())
 		}
 		c.Recursion.Servers = append(c.Recursion.Servers, upstream.Addr().String())
+		// Three full recursor timeouts would exceed the query timeout.
 		c.Recursion.Timeout, l.Time = 600*time.Millisecond, 1200*time.Millisecond
 	})
 	if r := queryServer(t, s, "udp", "n1.node.example."); len(r.Answer) != 1 {

@@ -145,6 +145,7 @@ func (l *lookup) endpointsOf(dc string, inst *catalog.Instance) (endpoints [2]en
 	samePort := !v4.IsValid() || !v6.IsValid() || v4.Port() == v6.Port()
 	if ips := ipsOf(addrs); samePort && ips == ipsOf(l.nodeAddresses(inst.Node)) {
 		if target, ok := hostFQDN(inst.Node.Node, "node", dc, l.zone); ok {
+			// The ports are equal, or one address is absent and has port 0.
 			return [2]endpoint{{target, max(v4.Port(), v6.Port()), ips}}
 		}
 	}

@@ -51,6 +51,7 @@ func (s *Server) serveTCP(l net.Listener) {
 func (s *Server) serveConn(conn net.Conn) {
 	defer conn.Close()
 	defer context.AfterFunc(s.stopped, func() { conn.Close() })()
+	// A deadline in the past interrupts a blocked read.
 	defer context.AfterFunc(s.draining, func() { conn.SetReadDeadline(time.Unix(1, 0)) })()
 	var pending sync.WaitGroup
 	defer pending.Wait() // finish pending replies even if the client stops sending
@@ -88,6 +89,7 @@ func (s *Server) serveTCPQuery(q *dns.Msg, client *dns.Conn) {
 	if reply == nil {
 		return
 	}
+	// The client can use TCP, so it may get the TC bit again for this query.
 	if reply.Authoritative {
 		s.offers.remove(offerFor(q, from))
 	}

@@ -63,6 +63,7 @@ func (h *Handler) limitsFor(q *dns.Msg, transport Transport) replyLimits {
 		return limits
 	}
 	limits.truncate = h.cfg.UDP.Truncate || h.cfg.UDP.OfferTCP && q.IsEdns0() != nil
+	// The client has no EDNS0, or advertises no more than the 512-byte minimum.
 	if size == dns.MinMsgSize {
 		limits.instances = min(maxRecords, h.cfg.UDP.AnswerLimit)
 	}
@@ -84,6 +85,8 @@ func fillReply(r *dns.Msg, found []record, limits replyLimits) {
 	answersBefore := len(r.Answer)
 	shrink(r, limits.size)
 	missing := len(found) < total || len(r.Answer) < answersBefore
+	// If shrink dropped answers, it dropped all their addresses first. Find the largest
+	// number of answers that fit together with their addresses.
 	if len(r.Answer) < answersBefore && len(found[0].addrs) > 0 {
 		n := sort.Search(len(r.Answer), func(n int) bool {
 			setRecords(r, found[:n+1], opt)

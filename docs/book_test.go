@@ -96,7 +96,7 @@ func TestBook(t *testing.T) {
 	parent := t
 	for _, file := range listPages(t) {
 		t.Run(strings.TrimSuffix(file, ".md"), func(t *testing.T) {
-			if !script.Rewriting() { // -rewrite records any output, so avoid loading the machine
+			if !script.Rewriting() { // -rewrite saves whatever a command prints, so keep the machine lightly loaded
 				t.Parallel()
 			}
 			pollTimeout := commandTimeout

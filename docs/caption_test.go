@@ -41,6 +41,7 @@ func (c *checker) caption(p *page, b *block) string {
 // inserts or updates the caption instead.
 func (c *checker) checkCaptions(p *page) (problems []string) {
 	for _, b := range p.blocks {
+		// b.first-1 is the opening fence, so idx is the line above it.
 		want, idx := c.caption(p, b), b.first-2
 		if want == "" || idx >= 0 && p.lines[idx] == want {
 			continue

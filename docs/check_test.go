@@ -176,7 +176,7 @@ func buildPrograms(root, dir string) (map[string]string, error) {
 	bin := map[string]string{}
 	for _, name := range []string{"praetor", "sim"} {
 		bin[name] = filepath.Join(dir, name)
-		if installed := os.Getenv("PRAETOR_INSTALLED"); name == "praetor" && installed != "" { // to test a package
+		if installed := os.Getenv("PRAETOR_INSTALLED"); name == "praetor" && installed != "" { // to test a packaged binary
 			if err := os.Symlink(installed, bin[name]); err != nil {
 				return nil, err
 			}

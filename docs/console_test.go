@@ -28,6 +28,8 @@ func parseConsole(body []string) ([]command, error) {
 				if !continued && !escaped {
 					break
 				}
+				// A trailing backslash joins the lines directly; otherwise they stay
+				// separate lines.
 				if c.line = c.line + "\n"; escaped {
 					c.line = joined
 				}

@@ -47,6 +47,8 @@ func TestContributingGuideNamesExist(t *testing.T) {
 		}
 	}
 
+	// Check camel-case identifiers in backquotes, ignoring any package or receiver
+	// prefix.
 	for _, m := range matches("`(?:[\\w(*)]+\\.)?(\\w*[a-z][A-Z]\\w*)`") {
 		if !strings.Contains(source.String(), m[1]) && m[1] != "ServiceTeam" { // a recipe adds that one
 			t.Errorf("CONTRIBUTING.md names %s, which is not in the source", m[1])

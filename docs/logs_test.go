@@ -57,6 +57,7 @@ func drawLogs(script string, columns []string) ([]byte, error) {
 		widest := 0
 		for i, row := range servers {
 			y := topMargin + i*(boxSize+8)
+			// A cell starts below its header and ends at the next run of three spaces.
 			cell, _, _ := strings.Cut(row[min(offset, len(row)):], "   ")
 			terms := strings.Fields(cell)
 			if cell == "(down)" {

@@ -17,6 +17,8 @@ func match(documented, actual []string, ellipsis string, same func(a, b string) 
 	first, last := parts[0], parts[len(parts)-1]
 	ok := len(first) <= len(actual) && equalLines(first, actual[:len(first)], same)
 	pos := len(first)
+	// Find each middle run in order, skipping at least one line for the ellipsis before
+	// it.
 	for i := 1; ok && i < len(parts)-1; i++ {
 		pos, ok = findRun(actual, pos+1, parts[i], same)
 	}

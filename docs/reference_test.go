@@ -100,6 +100,7 @@ func (s *section) parseRow(table, line string) string {
 func collectExamples(p *page, list []*section) error {
 	var problems []error
 	for _, b := range p.blocks {
+		// i is the first section after the block, so the block belongs to section i-1.
 		i := slices.IndexFunc(list, func(s *section) bool { return lineNumber(s.pos) > b.first })
 		if i < 0 {
 			i = len(list)
@@ -329,6 +330,7 @@ func TestReferenceListsEveryCommand(t *testing.T) {
 		if line, ok := strings.CutPrefix(b.body[0], "$ praetor "); ok {
 			name := strings.TrimSuffix(line, " -h")
 			documented = append(documented, name)
+			// The heading is followed by a blank line and then the opening fence.
 			if p.lines[b.first-3] != "## praetor "+name {
 				t.Errorf("%s: block must directly follow the heading \"## praetor %s\"", b.pos, name)
 			}

@@ -280,10 +280,12 @@ func (s *shell) waitForAgent(line string) error {
 		if err == nil {
 			body, _ := io.ReadAll(resp.Body)
 			resp.Body.Close()
+			// Without a leader, the response body is an empty JSON string.
 			if !singleServerFlag.MatchString(line) || resp.StatusCode == http.StatusOK && len(body) > len(`""`+"\n") {
 				return nil
 			}
 		}
+		// Check that the agent, bash's latest background job, is still running.
 		if _, code, err := s.eval("kill -0 $!"); err != nil || code != 0 {
 			log, _ := os.ReadFile(filepath.Join(s.dir, logFile.FindStringSubmatch(line)[1]))
 			return fmt.Errorf("agent exited during startup: %v\n%s", err, log)

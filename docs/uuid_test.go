@@ -29,7 +29,7 @@ func replaceUUIDs(text string, mapping map[string]string) string {
 }
 
 // learn pairs the UUIDs in the documented output with those in the actual output, line
-// by line. It does nothing if the page omits lines.
+// by line. It does nothing if the numbers of lines differ, as when the page omits some.
 func (ids *uuidMap) learn(page, run []string) {
 	if ids.pageToRun == nil {
 		ids.pageToRun, ids.runToPage = map[string]string{}, map[string]string{}

@@ -47,6 +47,8 @@ func BenchmarkChanges(b *testing.B) {
 		}
 	}
 	key := func(i int) string {
+		// Multiplying by a large odd constant scatters consecutive keys across the
+		// tree.
 		return fmt.Sprintf("app/%03d/instance/%016x", i%1000, uint64(i)*0x9e3779b97f4a7c15)
 	}
 	write(1_000_000, key)
@@ -136,6 +138,8 @@ func BenchmarkReap(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		txn := s.Txn()
+		// Each of the 200,000 jobs took two log entries, so the tombstones span 400,000
+		// indexes.
 		if _, err := txn.Apply(500_000, Command{Op: OpReap, CAS: 400_000 / 15}); err != nil {
 			b.Fatal(err)
 		}

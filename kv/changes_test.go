@@ -70,6 +70,7 @@ func TestApplyingChangesReproducesStore(t *testing.T) {
 				continue
 			case 0:
 				serverIndex -= min(serverIndex, rng.Uint64N(10)) // a lagging server
+			// The mirror updates from an up-to-date server.
 			case 1, 2:
 			}
 			updates++

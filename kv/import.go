@@ -8,6 +8,7 @@ import "fmt"
 func Import(entries []*Entry) (*State, error) {
 	t := New().Txn()
 	for _, e := range entries {
+		// The zero Op is OpSet, so this validates the key and the size of the value.
 		if err := (Command{Key: e.Key, Value: e.Value}).Validate(); err != nil {
 			return nil, err
 		}

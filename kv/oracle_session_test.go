@@ -119,7 +119,8 @@ func (n *referenceLocks) invalidate(index uint64, node, check string) {
 	}
 }
 
-// list returns the sessions that satisfy keep, and the index of the result.
+// list returns the sessions that satisfy keep, and the index of the result. kind and
+// name, as in sessionQuery, select the ended sessions that count toward the index.
 func (n *referenceLocks) list(keep func(Session) bool, kind, name string) (all []Session, index uint64) {
 	index = n.floors[kind]
 	for key, endIndex := range n.ended {
@@ -213,6 +214,7 @@ func randomLockCommand(rng *rand.Rand, index uint64, s *State) Command {
 	case n < 97:
 		c.Op = OpDelayOver
 		if d, ok := s.Delay(c.Key); ok {
+			// Half of the time the index is wrong, and the command must have no effect.
 			c.CAS = d.Index - rng.Uint64N(2)
 		}
 	default:

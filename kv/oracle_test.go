@@ -113,6 +113,8 @@ func randomCommand(rng *rand.Rand, index uint64, s *State) Command {
 	default:
 		return Command{Op: OpReap, CAS: index - min(index, rng.Uint64N(40))}
 	}
+	// Two times out of three, a check-and-set on an existing key uses the correct
+	// index.
 	if e, _ := s.Get(c.Key, nil); e != nil && rng.IntN(3) > 0 {
 		c.CAS = e.ModifyIndex
 	}
@@ -150,7 +152,8 @@ func (q *keyQuery) run(s *State, w *radix.Waiter) (result []Entry, index uint64)
 
 // check reruns the query. The result must match the reference implementation, its index
 // must not have decreased, and the waiter must have fired if and only if the result
-// changed.
+// changed. reaped means that the last command was a reap, which may raise the index of
+// an unchanged result.
 func (q *keyQuery) check(t *testing.T, s *State, n *referenceStore, reaped bool) {
 	t.Helper()
 	result, index := q.run(s, nil)

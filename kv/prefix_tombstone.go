@@ -122,6 +122,8 @@ func (r *tombstoneRun) flush(t *tombstonesTxn) {
 		}
 		if t.addPrefixTombstone(r.index, txn.Commit()) {
 			t.prefixes[len(t.prefixes)-1].entriesFreed = true
+			// The prefix tombstone covers the keys, so the loop below must not insert
+			// them.
 			r.keys = nil
 		}
 	}
@@ -138,6 +140,7 @@ func (t *Txn) releaseUnder(prefix string) {
 	held := &t.sessions().locks
 	for next := ""; ; {
 		id := ""
+		// Each row is a session ID and a key. Read the ID from the first remaining row.
 		for row := range held.Tree().Range(next, "") {
 			id, _, _ = strings.Cut(row, radix.Separator)
 			break

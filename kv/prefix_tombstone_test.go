@@ -44,6 +44,7 @@ func TestPrefixTombstoneMatchesPerKeyTombstones(t *testing.T) {
 				c = randomCommand(rng, index, p[0])
 			case 0:
 				c = Command{Op: OpDeleteTree, Key: "k"} // the prefix of the keys that randomLockCommand locks
+			// Keep the lock command.
 			case 1, 2, 3, 4, 5, 6, 7, 8, 9:
 			}
 			batch = append(batch, c)

@@ -46,6 +46,7 @@ func (s *State) Merge(index uint64, saved *State, report func(key, reason string
 		id, key, _ := strings.Cut(row, radix.Separator)
 		locked, _ := s.Get(key, nil)
 		keep(locked, "key kept: a live session holds its lock")
+		// A key that ends in its holder's session ID belongs to a semaphore contender.
 		if prefix, isContender := strings.CutSuffix(key, id); isContender {
 			if holders, _ := s.Get(prefix+semaphoreKey, nil); holders != nil {
 				keep(holders, "key kept: it lists the holders of a semaphore that is in use")

@@ -89,6 +89,7 @@ func LoadKeys(r io.Reader, index uint64) (*State, error) {
 	l := &loader{src: r, txn: New().Txn(), keyIndex: index}
 	header := l.readHeader()
 	t, sessTxn := l.txn, l.txn.sessions()
+	// The positions in header are those of headerFields.
 	t.deleted.floor, sessTxn.ended.floor, sessTxn.endedByNode.floor = header[0], header[5], header[7]
 	l.readFrames(header[1], l.loadEntry)
 	l.readFrames(header[2], func(r *wire.Reader) { l.loadTombstone(r, &t.deleted, MaxKey, containsFunc(&t.entries)) })
@@ -97,6 +98,7 @@ func LoadKeys(r io.Reader, index uint64) (*State, error) {
 	l.readFrames(header[4], l.loadDelay)
 	l.readFrames(header[6], func(r *wire.Reader) { l.loadTombstone(r, &sessTxn.ended, MaxSessionID, containsFunc(&sessTxn.byID)) })
 	l.readFrames(header[8], func(r *wire.Reader) {
+		// A node can have both live sessions and a tombstone, so no name is rejected.
 		l.loadTombstone(r, &sessTxn.endedByNode, maxSessionName, func(string) bool { return false })
 	})
 	l.checkHolders()

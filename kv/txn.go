@@ -116,8 +116,8 @@ func (t *Txn) set(index uint64, c Command) {
 	t.put(index, e)
 }
 
-// put stores e unless the existing entry has the same content. All entry writes go
-// through put.
+// put stores e unless the existing entry has the same content. Every command that
+// writes an entry goes through put.
 func (t *Txn) put(index uint64, e *Entry) {
 	holder := ""
 	if old, ok := t.entries.Get(e.Key); ok {

@@ -146,6 +146,7 @@ func readBody(r *wire.Reader, kind byte, term Term) Body {
 	case kindTimeoutNow:
 		return TimeoutNow{}
 	case kindReadRequest:
+		// min keeps a large value from wrapping around to a valid mode.
 		b := ReadRequest{Seq: r.Uvarint(), Mode: ReadMode(min(r.Uvarint(), math.MaxUint8))}
 		if b.Mode > ReadLease {
 			r.Fail(fmt.Errorf("%w: read mode %d", wire.ErrValue, b.Mode))
@@ -229,6 +230,7 @@ func AppendSnapshotMeta(dst []byte, m SnapshotMeta) []byte {
 // in r if the values are invalid.
 func ReadSnapshotMeta(r *wire.Reader) SnapshotMeta {
 	m := SnapshotMeta{Index: readIndex(r), Term: readTerm(r)}
+	// A peer takes at most its ID, its address and two 2-byte lengths.
 	config := r.Bytes(maxPeers * (maxIDBytes + maxAddrBytes + 4))
 	if r.Err() != nil {
 		return SnapshotMeta{}

@@ -169,6 +169,7 @@ func FuzzReceive(f *testing.F) {
 			if r.Err() != nil {
 				return
 			}
+			// Skip invalid messages and terms beyond epoch 0.
 			if err != nil || m.Term > 1<<40 {
 				continue
 			}

@@ -76,6 +76,8 @@ func Recover(s Stored, c Configuration) (Write, error) {
 	}
 	e := Entry{Index: l.last() + 1, Term: l.lastTerm() + recoveryTermJump, Kind: EntryConfig, Data: data}
 	hard := s.Hard
+	// Move to the next multiple of recoveryTermJump above e.Term, or to the next term
+	// if that is higher.
 	hard.Term, hard.Vote = max(hard.Term, e.Term|(recoveryTermJump-1))+1, ""
 	return Write{Hard: &hard, Entries: []Entry{e}}, nil
 }

@@ -33,6 +33,8 @@ func (r *Raft) Effects() Effects {
 		SnapshotReads: o.snapshotReads,
 	}
 	r.log.delivered += Index(len(e.Committed))
+	// Swap the buffers: the slices returned by the previous call collect the next
+	// effects.
 	messages, reads := o.prevMessages, o.prevReads
 	clear(messages)
 	*o = outbox{messages: messages[:0], reads: reads[:0], prevMessages: e.Messages, prevReads: e.Reads}

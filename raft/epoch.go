@@ -42,6 +42,8 @@ func (e Epoch) FirstTerm() Term { return Term(e) << electionBits }
 // next returns an epoch above e for a recovery at the given Unix time. server is the
 // position, among the cluster's members, of the server that performs the recovery.
 func (e Epoch) next(unix int64, server int) Epoch {
+	// Use the current second, but at least the second after e's, so that epochs
+	// increase even if the clock is wrong.
 	second := max(Epoch(min(max(unix, 0), maxUnixTime)), max(e, firstEpoch)>>serverBits+1)
 	return second<<serverBits | Epoch(server)%(1<<serverBits)
 }

@@ -170,9 +170,9 @@ func TestSearchFindsPlantedBugs(t *testing.T) {
 	}
 }
 
-// stateTable merges all event sequences that lead to the same fingerprint. This test
-// follows random paths with live servers that are never merged, and compares them with
-// the states in the table after each event.
+// TestMergedStatesAreEquivalent checks that stateTable may merge all event sequences
+// that lead to the same fingerprint. It follows random paths with live servers that are
+// never merged, and compares them with the states in the table after each event.
 func TestMergedStatesAreEquivalent(t *testing.T) {
 	for _, s := range scopes {
 		x := &explorer{scope: s, servers: newStateTable(s, bug{}), seen: map[clusterState]struct{}{}}

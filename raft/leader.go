@@ -125,6 +125,7 @@ func (r *Raft) hasMajority() bool {
 		if p := r.lead.peer(id); p != nil {
 			return p.lastHeard
 		}
+		// The only voter that is not a peer is the leader itself.
 		return r.now
 	})
 	return lastContact > longAgo && r.now-lastContact < r.cfg.ElectionTimeoutMax
@@ -155,6 +156,8 @@ func (r *Raft) handleHeartbeatAck(from NodeID, b HeartbeatAck) {
 	p.ackedRound = max(p.ackedRound, b.Round)
 	p.ackedSentAt = max(p.ackedSentAt, b.SentAt)
 	r.finishConfirmedReads()
+	// The peer has seen a heartbeat that was sent after the last append, so that append
+	// may have been lost.
 	if p.sentAt < b.SentAt {
 		retriesAfterHeartbeat.Hit()
 		r.retry(p)
@@ -199,6 +202,8 @@ func (r *Raft) Propose(now time.Duration, cmds [][]byte) (Index, Term, error) {
 		rejectsProposal.Hit()
 		return 0, 0, ErrTransferring
 	case r.lead.unsettledBytes > 0 && r.lead.unsettledBytes+size > r.cfg.MaxUncommittedBytes:
+		// The limit applies only while other entries are pending. Otherwise a batch
+		// larger than the limit could never be proposed.
 		return 0, 0, ErrBusy
 	}
 	first := r.log.last() + 1

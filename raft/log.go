@@ -38,6 +38,7 @@ func newLog(s Stored) (log, error) {
 		// that are slightly behind.
 		l.base, l.baseTerm = entries[0].Index-1, 0
 		if n := entries[len(entries)-1].Index; n < s.Snapshot.Index {
+			// The snapshot covers the entire log, so no entry is worth keeping.
 			entries, l.base, l.baseTerm = nil, s.Snapshot.Index, s.Snapshot.Term
 		}
 	}

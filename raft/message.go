@@ -170,6 +170,7 @@ func (b AppendRequest) String() string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "append after %d/%d commit %d", b.PrevIndex, b.PrevTerm, b.Commit)
 	for i, e := range b.Entries {
+		// Write ": " before the first entry and ", " before the others.
 		s.WriteString([]string{", ", ": "}[min(1, max(0, 1-i))])
 		s.WriteString(e.String())
 	}

@@ -182,6 +182,8 @@ func TestLogMatchesReferenceModel(t *testing.T) {
 				last++
 				terms[last] = max(1, l.lastTerm()+Term(rnd.IntN(2)))
 				l.append(Entry{Index: last, Term: terms[last], Data: fmt.Append(nil, rnd.Uint32())})
+				// Keep a slice of the log along with a copy, to check later that no
+				// operation has modified the slice.
 				sharedAndCopies = append(sharedAndCopies, l.slice(base+1, last), slices.Clone(l.slice(base+1, last)))
 			}
 			compareLog(t, &l, terms, base, last)

@@ -100,12 +100,12 @@ func (q quorum) isSoleVoter(id NodeID) bool {
 }
 
 // describe returns a bar chart of the voters' values, followed by the value that a
-// quorum has reached:
+// quorum has reached. The length of a bar is the rank of its value:
 //
-//	       idx
-//	xx>    2   n1
-//	xxxxx> 5   n2
-//	>      0   n3
+//	     idx
+//	x>   2   n1
+//	xx>  5   n2
+//	>    0   n3
 //	reached 2
 func (q quorum) describe(value func(NodeID) Index) string {
 	ids := slices.Concat(q.voters, q.outgoing)

@@ -235,6 +235,7 @@ func (r *Raft) checkTerm(m Message) bool {
 		if b.Pre && m.Term > r.hard.Term {
 			return true // a pre-vote does not start the term (thesis 9.6)
 		}
+		// A pre-vote that reaches this point is for a term that has already started.
 		if m.Term < r.hard.Term || b.Pre {
 			rejectsStaleCandidate.Hit()
 			r.send(m.From, StaleTerm{})

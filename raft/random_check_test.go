@@ -117,6 +117,7 @@ func (w *world) converged() bool {
 		}
 		leaders++
 		for _, id := range m.raft.Config().memberIDs() {
+			// Allow a lag of a few entries, because heal keeps proposing commands.
 			if w.member(id).lastApplied()+5 < Index(len(w.committed)) {
 				return false
 			}

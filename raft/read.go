@@ -267,8 +267,8 @@ func (r *Raft) handleReadResponse(from NodeID, b ReadResponse) {
 //   - A transfer has started, because voters do not wait before voting for its target.
 //     A TimeoutNow may arrive late, so once one is sent there is no lease for the rest
 //     of the term.
-//   - The leader is not a voter, because a sole voter that restarts does not wait
-//     either.
+//   - The leader is not a voter. Another server may then be the sole voter, and a sole
+//     voter elects itself as soon as it restarts.
 func (r *Raft) LeaseUntil() time.Duration {
 	switch {
 	case r.role != Leader, r.cfg.DisableCheckQuorum, !r.lead.committedInTerm(&r.log):

@@ -111,6 +111,8 @@ func (r *Raft) mayDiscard(leader NodeID, from Index) bool {
 		return true
 	}
 	f := r.fork
+	// Discarding is safe if the leader's epoch forked from this server's epoch at or
+	// after the end of this server's log.
 	if f.epoch == r.hard.Term.Epoch() && f.last.Term.Epoch() == r.Epoch() && r.Last().Compare(f.last) <= 0 {
 		return true
 	}
@@ -129,6 +131,8 @@ func (r *Raft) agreesOnCommitted(leader NodeID, p Position) bool {
 	if p.Index > r.log.commit {
 		return true
 	}
+	// The term of a compacted entry is unknown, but it cannot exceed the snapshot's
+	// term.
 	if term, known := r.log.term(p.Index); known && term == p.Term || !known && p.Term <= r.snapshot.Term {
 		return true
 	}

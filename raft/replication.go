@@ -215,6 +215,8 @@ func (r *Raft) handleAppendReject(from NodeID, b AppendReject) {
 		return
 	case b.PrevIndex <= p.match:
 		r.trace(resendsLog, p.id, p.match)
+		// A heartbeat with a commit index beyond the end of the follower's log tells
+		// the follower that it has lost entries; see handleHeartbeat.
 		r.send(p.id, Heartbeat{Round: r.lead.round, SentAt: r.now, Commit: min(p.match, r.log.commit)})
 		p.match = 0
 	}

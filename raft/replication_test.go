@@ -24,6 +24,7 @@ func TestAppendMayOverlapSnapshot(t *testing.T) {
 			st.Hard.Term = 2
 		})
 		t.Logf("%+v", tc)
+		// The entry at prev has term 1 if prev is 1, and term 2 if prev is 3.
 		expectMessages(t, c.deliver("n2", 2, AppendRequest{PrevIndex: tc.prev, PrevTerm: 1 + Term(tc.prev/3), Entries: makeEntries(tc.prev+1, tc.new...)}), tc.want)
 	}
 }
@@ -120,6 +121,7 @@ func TestAppendsAreLimitedInBytes(t *testing.T) {
 			got = append(got, len(b.Entries))
 		}
 	}
+	// Each entry counts as its data plus 16 bytes; see Entry.size.
 	if want := []int{2, 1, 1, 1, 1, 1}; !slices.Equal(got, want) {
 		t.Errorf("batch sizes = %v, want %v", got, want)
 	}

@@ -180,6 +180,7 @@ func (r *Raft) handleSnapshotPart(from NodeID, b SnapshotPart) {
 		r.sendDurable(from, AppendAccept{Match: b.Meta.Index})
 		return
 	}
+	// The snapshot will replace the entire log, starting at index 1.
 	if !r.mayDiscard(from, 1) {
 		return
 	}

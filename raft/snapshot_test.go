@@ -83,6 +83,7 @@ func TestLeaderRetriesFailedSnapshotRead(t *testing.T) {
 	}
 	c.Compact(c.now, meta)
 	p := c.lead.peer("n3")
+	// Pretend that n3 has only entry 1, so that it needs the snapshot.
 	p.match = 1
 	p.startProbing(2)
 	c.lead.dirty = true

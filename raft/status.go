@@ -98,8 +98,8 @@ func (r *Raft) Peers() []PeerStatus {
 //	n2 replicate  match 7 next 8 in flight 0 silent 10ms
 //	n3 probe      match 0 next 7 in flight 0 silent 2s
 //	     idx
-//	xx>  7   n1
-//	xx>  7   n2
+//	x>   7   n1
+//	x>   7   n2
 //	>    0   n3
 //	reached 7
 func (s Status) String() string {

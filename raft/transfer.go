@@ -102,6 +102,8 @@ const diskStallFactor = 4
 // do no better.
 func (r *Raft) checkDiskStall() {
 	d := &r.lead.disk
+	// Restart the stall timer if the disk has stored every committed entry or has made
+	// progress, or if a transfer is already in progress.
 	if r.log.stable >= r.log.commit || r.log.stable > d.stable || r.lead.transfer != nil {
 		*d = diskProgress{r.log.stable, r.now}
 		return

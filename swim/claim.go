@@ -53,6 +53,7 @@ func appendClaim(dst []byte, m *member, accuser string) []byte {
 	body = wire.AppendString(body, m.Name)
 	body = binary.BigEndian.AppendUint32(body, hashID(m.ID))
 	body = wire.AppendString(body, accuser)
+	// The section kinds for claims are numbered in the same order as the states.
 	return appendSection(dst, kindAlive+sectionKind(m.State), body)
 }
 

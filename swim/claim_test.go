@@ -86,7 +86,8 @@ func TestClaimOrderDoesNotMatter(t *testing.T) {
 			claims := []versionedState{{Alive, 1}, {a, 1}, {Alive, 2}, {b, 2}}
 			want := finalState(claims...)
 			permute(claims, func(order []versionedState) {
-				// Repeat the claims until nothing changes, as gossip does.
+				// Deliver each claim twice, as gossip would. A Suspect claim is ignored
+				// until an Alive claim has revived the member.
 				if got := finalState(append(append([]versionedState{}, order...), order...)...); got != want {
 					t.Fatalf("claims in order %v give %v, want %v", order, got, want)
 				}

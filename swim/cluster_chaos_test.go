@@ -31,6 +31,8 @@ func runChaos(t testing.TB, seed uint64) *cluster {
 				cl.applyEffects(n)
 			}
 		case 4:
+			// Partition the cluster at random: each host's bit in sideMask selects its
+			// side.
 			sideMask := cl.rng.Uint64()
 			cl.linkDown = func(from, to int) bool { return sideMask>>(from%64)&1 != sideMask>>(to%64)&1 }
 		case 5:
@@ -58,6 +60,8 @@ func (cl *cluster) restartDownNodes() {
 		}
 		host := n.host
 		if cl.rng.IntN(3) == 0 {
+			// Move to an address outside the original 12. Adding i keeps the nodes
+			// apart.
 			host = 20 + int(cl.seq)%200*100 + i
 		}
 		m := cl.start(n.name, n.id, host)
@@ -151,6 +155,7 @@ func TestCrashesAreDetectedInTime(t *testing.T) {
 		if !cl.converged() {
 			t.Errorf("seed %d: not all members detected the three failures: %q", seed, cl.events)
 		}
+		// Each of the 17 survivors reports each of the 3 crashes.
 		if want := 17 * 3; len(cl.events) != want {
 			t.Errorf("seed %d: %d events, want %d failures: %q", seed, len(cl.events), want, cl.events)
 		}
@@ -189,6 +194,7 @@ func TestMemoryPerMember(t *testing.T) {
 	runtime.ReadMemStats(&after)
 	perMember := (after.HeapAlloc - before.HeapAlloc) / n
 	t.Logf("%d bytes per member", perMember)
+	// newTestPool starts with 3 members.
 	if p.Alive() != n+3 || perMember > 2048 {
 		t.Errorf("got %d members at %d bytes each, want 5003 at no more than 2048", p.Alive(), perMember)
 	}

@@ -141,6 +141,7 @@ func TestInvalidMessageIsRejected(t *testing.T) {
 		{"port 0", alive(func(m *member) { m.Addr = netip.MustParseAddrPort("10.0.0.1:0") }), wire.ErrValue},
 		{"unspecified address", alive(func(m *member) { m.Addr = netip.MustParseAddrPort("0.0.0.0:1") }), wire.ErrValue},
 		{"more records than bytes", appendSection(nil, kindMembers, []byte{200, 1}), wire.ErrShort},
+		// One record, whose state byte is replaced with 5 (Pruned+1).
 		{"unknown state", appendSection(nil, kindMembers, append([]byte{1, 5}, appendRecord(nil, exampleMember(Alive), 0)[1:]...)), wire.ErrValue},
 	} {
 		if _, _, err := decode(buildMessage(c.body)); !errors.Is(err, c.want) {
@@ -302,6 +303,7 @@ func checkFuzzInput(t *testing.T, b []byte, deliver func(*Pool)) {
 			}
 		}
 	}
+	// checkPool runs its full scan only for some values of p.now, so try several.
 	for i := range 14 {
 		p.now = p.now/7*7 + time.Duration(7*i)
 		checkPool(t, p)

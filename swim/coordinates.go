@@ -11,8 +11,8 @@ import (
 
 // newCoordinateClient returns the client that computes this member's coordinate. The
 // client has its own random source, so that ping latency cannot affect the Pool's
-// random choice of probe and gossip targets. The Pool generates the seed whether or not
-// coordinates are enabled.
+// random choice of probe and gossip targets. The seed is the Pool's initial sequence
+// number, so enabling coordinates consumes no extra values from Config.Rand.
 func newCoordinateClient(seed sequence) *coordinate.Client {
 	return coordinate.NewClient(rand.New(rand.NewPCG(uint64(seed), 0)))
 }

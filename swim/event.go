@@ -175,6 +175,8 @@ func (ev *eventState) raiseFloor(sections []section) {
 	for i := range sections {
 		if s := &sections[i]; s.kind == kindClock {
 			ev.floor.Time = max(ev.floor.Time, s.clock)
+			// Use the largest possible ID, so that all events at exactly that time are
+			// ignored too.
 			ev.floor.ID = EventID(bytes.Repeat([]byte{0xff}, len(ev.floor.ID)))
 		}
 	}

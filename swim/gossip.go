@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// retransmitLimit returns how many times each update is sent: lambda * log(n) (swim
-// 4.1).
+// retransmitLimit returns how many times each update is sent: RetransmitMult *
+// ceil(log10(n+1)) for n live members (swim 4.1).
 func (p *Pool) retransmitLimit() int {
 	return p.cfg.RetransmitMult * int(math.Ceil(math.Log10(float64(p.members.live+1))))
 }
@@ -96,6 +96,8 @@ type update struct {
 // put queues an update under key, replacing any previous update for that key. It
 // returns false if another update was dropped to make room.
 func (q *queue) put(key string, data []byte) bool {
+	// An update that has never been sent is already in tier 0, so overwrite it in
+	// place.
 	if u := q.current[key]; u != nil && u.transmissions == 0 {
 		q.bytes += len(data) - len(u.data)
 		u.data = data

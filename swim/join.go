@@ -118,6 +118,7 @@ func (p *Pool) checkDuplicate(j *join) {
 		return
 	}
 	traceDuplicateFound.Hit()
+	// This counts as the first sighting of the other process; see applyFormerSelfClaim.
 	p.duplicateSightings = 1
 	j.duplicate = ConflictError{Name: p.self.Name, ID: p.self.ID, Addr: r.Addr, Holder: string(r.Name)}
 	j.seq = p.nextSeq()
@@ -188,6 +189,8 @@ func (p *Pool) tickJoins() {
 // the pool has on record.
 func (p *Pool) pushJoinState(j *join) {
 	r := j.findRecord(func(r *record) bool { return string(r.Name) == p.self.Name })
+	// The incarnation can stay as it is if it is already higher than the recorded one,
+	// or if the record describes this member exactly.
 	if r != nil && r.incarnation >= p.self.Incarnation && !(r.state == Alive && p.self.matchesClaim(r.claim)) {
 		traceJoinRaisesIncarnation.Hit()
 		p.self.Incarnation = r.incarnation + 1

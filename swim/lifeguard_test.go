@@ -112,6 +112,8 @@ func TestStalledMembersCauseFewFalsePositives(t *testing.T) {
 			}
 			cl.startConverged(32)
 			for i, n := range cl.nodes[:4] {
+				// Pause for 12 s at a time and run for only 1 ms in between, with
+				// staggered starts.
 				n.stall = stall{12 * time.Second, time.Millisecond, cl.now + time.Duration(i)*100*time.Millisecond}
 			}
 			cl.onEvent = func(_ *node, e Event) {

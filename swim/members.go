@@ -85,6 +85,8 @@ func (s *members) insert(m *member, rng *rand.Rand) {
 
 // nextProbeTarget returns the next live member to probe, or nil if there is none.
 func (s *members) nextProbeTarget(rng *rand.Rand) *member {
+	// Two rounds cover the rest of the current pass and, after the shuffle, one full
+	// pass.
 	for range 2 * len(s.ring) {
 		if s.next >= len(s.ring) {
 			s.next, s.encoded = 0, nil
@@ -109,6 +111,8 @@ func (s *members) pickRandom(rng *rand.Rand, k int, eligible func(*member) bool)
 			picked = append(picked, m)
 		}
 	}
+	// Try a limited number of random picks first, which is fast if most members are
+	// eligible.
 	for i := 0; i < 4*k && len(picked) < k && n > 0; i++ {
 		consider(s.ring[rng.IntN(n)])
 	}

@@ -35,6 +35,7 @@ func TestHealedPartitionCausesNoFalseFailures(t *testing.T) {
 	for seed := range testdepth.Pick[uint64](2, 8, 30) {
 		declaredDead := falselyDeclaredDead(t, seed+1, 20, func(cl *cluster, faulty *node) {
 			cl.linkDown = func(a, b int) bool { return a == faulty.host || b == faulty.host }
+			// The partition lasts between 10 and 90 seconds.
 			cl.run(10*time.Second + time.Duration(cl.rng.Int64N(int64(80*time.Second))))
 			cl.linkDown = nil
 		})

@@ -227,6 +227,7 @@ func TestLeaveCompletesInTime(t *testing.T) {
 		t.Error("a member with no peers did not leave immediately")
 	}
 	p := newTestPool(t)
+	// Disable gossip, so that the departure stays in the queue.
 	p.cfg.GossipInterval, p.timers.gossip = 0, Never
 	p.Leave(time.Second)
 	p.Join(time.Second, hostAddr(9))
@@ -378,6 +379,7 @@ func TestCorruptMessagesAreHarmless(t *testing.T) {
 		p.Tick(now)
 		p.Effects()
 	}
+	// At time 0, checkPool always runs its full scan.
 	p.now = 0
 	checkPool(t, p)
 	if p.Self().State != Alive || p.Stats().Dropped.Malformed == 0 {

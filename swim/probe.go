@@ -158,6 +158,7 @@ func (p *Pool) handlePing(from netip.AddrPort, ping *probeBody) {
 // pinger has failed or left, so that the pinger can refute immediately. Departed
 // members receive no gossip, so the pinger would otherwise find out much later.
 func (p *Pool) appendClaimAboutPinger(control []byte, from netip.AddrPort) []byte {
+	// live counts this member and the ring does not.
 	if p.members.live > len(p.members.ring) {
 		return control // fast path: all members are live
 	}

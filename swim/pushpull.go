@@ -87,6 +87,8 @@ func (p *Pool) encodeStateWith(n int, others []byte) []byte {
 func encodeRecords(list []*member, now time.Duration) []byte {
 	// The state of a large pool is about a megabyte, so compute its size first. Growing
 	// the buffer would produce several times that much garbage.
+	// buf holds the largest record: name, ID, tags, accuser's name, and 64 bytes for
+	// the remaining fields and the length prefixes.
 	var buf [MaxName + MaxID + MaxTags + MaxName + 64]byte
 	size := 0
 	for _, m := range list {
@@ -107,6 +109,8 @@ func (p *Pool) merge(sections []section) {
 	for i := range sections {
 		switch s := &sections[i]; s.kind {
 		case kindMembers:
+			// The first record describes the sender. Joining through itself does not
+			// sync a member.
 			p.events.synced = p.events.synced || len(s.records) > 0 && string(s.records[0].Name) != p.self.Name
 			p.stats.PushPulls++
 			for _, r := range s.records {
@@ -125,8 +129,8 @@ func (p *Pool) merge(sections []section) {
 // has the record's state.
 //
 // If the sender considers a member dead that is live locally, the member is only
-// suspected, so that it has time to refute. When a partition heals and each side
-// considers the other dead, no member is wrongly declared dead.
+// suspected, so that it has time to refute. This prevents false failures when a
+// partition heals and each side considers the other dead.
 func (p *Pool) mergeRecord(r record, sender []byte) {
 	m := p.members.byName[string(r.Name)]
 	if !r.state.Live() && m == nil {

@@ -155,6 +155,7 @@ func (p *Pool) tickSuspects() {
 		if m == nil {
 			return
 		}
+		// If the next action comes before the expiry, it is the warning.
 		if s := m.suspicion; s.nextActionAt() != s.expiresAt() {
 			p.warnSuspect(m)
 			continue

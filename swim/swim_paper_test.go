@@ -50,7 +50,7 @@ func TestMeanFirstDetectionTime(t *testing.T) {
 		}
 		mean := periods / float64(trials)
 		want := math.E / (math.E - 1)
-		tolerance := 4 * 0.97 / math.Sqrt(float64(trials)) // four standard errors of the geometric distribution
+		tolerance := 4 * 0.97 / math.Sqrt(float64(trials)) // four standard errors; 0.97 is about the standard deviation of the geometric distribution
 		if math.Abs(mean-want) > tolerance {
 			t.Errorf("n = %d: mean detection period = %.3f over %d trials, want %.3f +- %.3f", n, mean, trials, want, tolerance)
 		}
@@ -160,6 +160,8 @@ func TestEveryMemberIsProbedInEachPass(t *testing.T) {
 		}
 		last[m.Name] = i
 		for name, step := range last {
+			// The ring has at most 30 members, so probes are at most two passes of 30
+			// apart.
 			if i-step > 2*30 {
 				t.Fatalf("step %d: %s was last probed at %d", i, name, step)
 			}
@@ -207,6 +209,7 @@ func TestUpdateIsSentAtMostLambdaLogNTimes(t *testing.T) {
 		}
 		cl.applyEffects(origin)
 		cl.run(time.Minute)
+		// 4 is the default RetransmitMult (lambda).
 		limit := 4 * int(math.Ceil(math.Log10(float64(n+1))))
 		for host, k := range sent {
 			if k != limit {

@@ -200,7 +200,7 @@ func (p *Pool) announce() { p.broadcast(p.self, p.self.Name) }
 // incarnation, which it does to refute the claim (swim 4.2).
 func (p *Pool) applySelfClaim(c claim) {
 	if p.departure.started {
-		return // the Left claim being gossiped already covers this
+		return // a leaving member does not refute claims
 	}
 	p.selfAccused = p.selfAccused || c.state != Alive
 	switch {

@@ -40,7 +40,7 @@ type Config struct {
 	Path    string            // starts and ends with a slash; "" means DefaultPath
 	Dir     string            // a directory to serve instead of the built-in UI, or ""
 	Headers map[string]string // added to every response
-	Local   bool              // only browsers on this machine may write; blocks DNS rebinding
+	Local   bool              // rejects writes to a loopback address under a foreign host name (DNS rebinding)
 }
 
 // pageHandler serves the UI's files and its stream of updates.

@@ -287,6 +287,7 @@ func (a *Agent) Keyring(_ context.Context, req keyring.Request, localOnly bool) 
 		Datacenter: "dc1", NumNodes: 2,
 		Keys: map[string]int{one: 2, two: 1}, PrimaryKeys: map[string]int{one: 2},
 	}
+	// A 24-byte key is 32 characters long in base64.
 	if len(req.Key.Encode()) == 32 {
 		ring.Error = "1/2 nodes reported failure"
 		ring.Note("n2", "it is not installed")
@@ -334,6 +335,7 @@ func (a *Agent) Host() api.Host {
 
 // Monitor implements api.Agent. It writes one line that echoes its parameters.
 func (a *Agent) Monitor(_ context.Context, level slog.Level, asJSON bool, write func(line []byte) error) {
+	// A nil line signals that the subscription is active.
 	_ = write(nil)
 	_ = write(fmt.Appendf(nil, "level=%v json=%v\n", level, asJSON))
 }

@@ -55,6 +55,7 @@ func TestKeysAndValuesRoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 		e, meta, err := c.KV.Get(ctx, key, client.QueryOptions{Consistency: client.Consistent})
+		// The fake store assigns index 11 to its first write.
 		index := uint64(11 + i)
 		assertEqual(t, key, e, &kv.Entry{Key: key, Value: value, Flags: uint64(i) << 60, CreateIndex: index, ModifyIndex: index}, err)
 		assertEqual(t, key, meta, client.QueryMeta{Index: index, KnownLeader: true, Consistency: "consistent"}, nil)
@@ -106,6 +107,7 @@ func TestCASReportsSuccess(t *testing.T) {
 	assertEqual(t, "update", ok, true, err)
 	ok, err = c.KV.DeleteCAS(ctx, "a", 11)
 	assertEqual(t, "delete with a stale index", ok, false, err)
+	// The rejected write took index 12, so the update has index 13.
 	ok, err = c.KV.DeleteCAS(ctx, "a", 13)
 	assertEqual(t, "delete", ok, true, err)
 }

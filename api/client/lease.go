@@ -79,8 +79,9 @@ func (s Session) Keep(ctx context.Context, spec NewSession) (*Lease, error) {
 		l.lockDelay = DefaultLockDelay
 	case l.lockDelay < 0:
 		l.lockDelay = 0
-		spec.NodeChecks = []string{} // a failing check could free the session's locks at any time
+		spec.NodeChecks = []string{} // with no lock-delay, a failed check could free the locks at any time
 	}
+	// nil selects the node's liveness check, so the session has checks in both cases.
 	if spec.NodeChecks == nil || len(spec.NodeChecks) > 0 {
 		l.window = min(l.window, l.lockDelay)
 	}

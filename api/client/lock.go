@@ -141,7 +141,7 @@ func (c *Client) acquireWithSession(ctx context.Context, key string, s NewSessio
 			}
 			l.abandon(ctx)
 		} else if first && !errors.As(err, new(*Error)) {
-			return nil, err // the agent is unreachable
+			return nil, err // the agent is unreachable, or the options are invalid
 		}
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
@@ -170,8 +170,9 @@ func (l *Lock) abandon(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
 	defer cancel()
 	l.cancel(context.Canceled)
-	_, _ = l.release(ctx)  // errors are ignored because
-	_ = l.lease.Close(ctx) // the session then expires by its TTL
+	// Errors are ignored: the session is no longer renewed, so its TTL will end it.
+	_, _ = l.release(ctx)
+	_ = l.lease.Close(ctx)
 }
 
 // acquire waits for the lock on e.Key and acquires it for e.Session. It returns the
@@ -198,6 +199,7 @@ func (l *Lock) acquire(ctx context.Context, e kv.Entry, lockOpts LockOptions) (i
 		}
 		switch {
 		case err == nil && ok:
+			// Reread the key without blocking to learn the fence.
 			o.Index = 0
 		case err == nil: // another client won the race, or a lock-delay is in effect
 			retry.reset()

@@ -235,7 +235,7 @@ func TestLostResponseDoesNotLoseLock(t *testing.T) {
 		if err := l.Unlock(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		// An abandoned attempt leaves nothing behind, even if it acquired the lock.
+		// An abandoned attempt leaves no lock holder and no session behind.
 		link.setFaults(func(r *http.Request) fault {
 			if r.URL.Query().Has("acquire") {
 				return dropResponse
@@ -513,6 +513,8 @@ func randomFaults(ctx context.Context, rng *rand.Rand) func(*http.Request) fault
 		case ctx.Err() != nil:
 			return noFault
 		case now.After(until):
+			// Pick noFault 7 times out of 11, and otherwise a fault from dropRequest to
+			// hang.
 			current, until = fault(max(0, rng.IntN(11)-6)), now.Add(time.Duration(rng.Int64N(int64(20*time.Second))))
 		}
 		return current

@@ -115,6 +115,7 @@ func (o Operator) CASAutopilot(ctx context.Context, cfg apitypes.AutopilotConfig
 func (o Operator) Health(ctx context.Context) (h apitypes.OperatorHealth, err error) {
 	_, err = o.c.get(ctx, "/v1/operator/autopilot/health", nil, &h)
 	var apiErr *Error
+	// If a server is unhealthy, the agent sends the report with status 429.
 	if errors.As(err, &apiErr) && apiErr.Status == http.StatusTooManyRequests && strings.HasPrefix(apiErr.Message, "{") {
 		err = json.Unmarshal([]byte(apiErr.Message), &h)
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // A proxy that redirects http to https responds to every request with a redirect, which
-// most clients follow with a GET. A write that becomes a GET this way must not be
+// most clients follow with a GET. A write that a redirect turns into a GET must not be
 // reported as successful.
 func TestWriteRedirectedToGETFails(t *testing.T) {
 	store := apitest.NewStore()

@@ -28,9 +28,10 @@ func (s Snapshot) Save(ctx context.Context, stale bool, w io.Writer) error {
 	return nil
 }
 
-// Restore replaces the entire cluster state with an archive created by Save. Anything
-// not in the archive is deleted. If Restore returns an error, the state is unchanged,
-// unless the error is due to a lost response.
+// Restore replaces the cluster state with an archive created by Save. Anything not in
+// the archive is deleted, except for data with a live owner, such as an agent's node or
+// a locked key; see RestoreWithReport. If Restore returns an error, the state is
+// unchanged, unless the error is due to a lost response.
 func (s Snapshot) Restore(ctx context.Context, r io.Reader) error {
 	_, err := s.RestoreWithReport(ctx, r)
 	return err
@@ -45,6 +46,7 @@ func (s Snapshot) RestoreWithReport(ctx context.Context, r io.Reader) (notes []s
 		return nil, err
 	}
 	defer resp.Body.Close()
+	// An agent responds to a successful restore with an empty body.
 	if b, err := io.ReadAll(io.LimitReader(resp.Body, 200)); err != nil || len(b) > 0 {
 		return nil, fmt.Errorf("PUT %s: nothing was restored because the responder is not an agent: got %q", path, b)
 	}

@@ -75,6 +75,7 @@ func (c *Client) Txn(ctx context.Context, ops ...TxnOp) (results []TxnResult, fa
 	}
 	_, err = c.send(ctx, "PUT", "/v1/txn", nil, ops, &out)
 	var apiErr *Error
+	// The agent reports a rolled-back transaction with status 409 and a JSON body.
 	if errors.As(err, &apiErr) && apiErr.Status == http.StatusConflict && strings.HasPrefix(apiErr.Message, "{") {
 		err = json.Unmarshal([]byte(apiErr.Message), &out)
 	}

@@ -73,9 +73,9 @@ type criticalSection struct {
 	maxHolders, acquisitions int
 }
 
-// enter adds h to the critical section and counts the clients in it that still hold
-// their lock; on a busy machine, a client may have lost its lock and be about to leave.
-// It reports whether h still holds its lock.
+// enter adds h to the critical section and reports whether h still holds its lock. It
+// counts only the clients that still hold their lock, because on a busy machine a
+// client may have lost its lock and be about to leave.
 func (s *criticalSection) enter(h *heldLock) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -154,6 +154,7 @@ func isWord(s string) bool {
 
 func isDigits(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
+// Setting bit 0x20 converts an ASCII letter to lower case.
 func isLetter(c byte) bool   { return 'a' <= c|0x20 && c|0x20 <= 'z' }
 func isDigit(c byte) bool    { return '0' <= c && c <= '9' }
 func isWordChar(c byte) bool { return isLetter(c) || isDigit(c) || c == '_' || c == '/' }

@@ -250,7 +250,7 @@ func (p *parser) peek() byte {
 	return p.text[p.offset]
 }
 
-// scanWhile consumes and returns bytes as long as ok returns true.
+// scanWhile consumes and returns bytes as long as accept returns true.
 func (p *parser) scanWhile(accept func(byte) bool) string {
 	start := p.offset
 	for p.offset < len(p.text) && accept(p.text[p.offset]) {
@@ -264,6 +264,7 @@ func (p *parser) parseSelector() ([]segment, error) {
 	path := []segment{{pos: p.offset + 1}}
 	path[0].name = p.scanWhile(isWordChar)
 	for {
+		// The position is 1-based and skips the "." or "[" that precedes the segment.
 		s := segment{pos: p.offset + 2}
 		var err error
 		switch p.peek() {

@@ -125,6 +125,7 @@ func quantify[T, K, V any](m *match, items func(T) func(yield func(K, V) bool), 
 		elem = k
 	}
 	pred, err := m.compileBody(elem, k, v)
+	// "any" stops at the first element that matches, "all" at the first that does not.
 	return func(in *scope, x T) bool {
 		for key, value := range items(x) {
 			if s := (&scope{in.root, in, key, value}); pred(s, s) != m.negated {

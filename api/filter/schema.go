@@ -196,7 +196,7 @@ func Map[T, V any](get func(T) map[string]V, value Field[V]) Field[T] {
 		}
 		key := m.path[depth].name
 		pred, err := value(m, depth+1)
-		ifMissing := (m.op == opIsEmpty) != m.negated // a missing key satisfies only "is empty", before negation
+		ifMissing := (m.op == opIsEmpty) != m.negated // a missing key satisfies "is empty" and the negation of any other operator
 		return func(in *scope, v T) bool {
 			if value, exists := get(v)[key]; exists {
 				return pred(in, value)

@@ -26,6 +26,8 @@ func dnsQuery(name string, qtype uint16) []byte {
 	}
 	b = binary.BigEndian.AppendUint16(append(b, 0), qtype)
 	b = binary.BigEndian.AppendUint16(b, 1) // class IN
+	// The OPT record: root name, type 41, the UDP payload size, and no flags or
+	// options.
 	return append(b, 0, 0, 41, 1232>>8, 1232&0xff, 0, 0, 0, 0, 0, 0)
 }
 
@@ -50,6 +52,7 @@ func dnsLoad(addr, name string, qtype uint16) opener {
 				if err != nil {
 					return err
 				}
+				// A DNS header has 12 bytes and starts with the ID.
 				if n >= 12 && resp[0] == q[0] && resp[1] == q[1] { // skip late responses to earlier queries
 					return checkDNSResponse(resp[:n])
 				}

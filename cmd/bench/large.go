@@ -45,6 +45,8 @@ func runLarge(ctx context.Context, b *bench) error {
 		if err := l.runStep(ctx, s.name, s.rate, s.do); err != nil {
 			return fmt.Errorf("%s: %w\n%s", s.name, err, b.cluster.logs())
 		}
+		// Report memory after the steps that add data: the write, the restore and the
+		// new server.
 		if i == 0 || i >= 3 {
 			if err := l.printMemory(ctx); err != nil {
 				return err

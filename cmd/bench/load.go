@@ -94,7 +94,7 @@ func closedLoop(ctx context.Context, workers int, durations phaseDurations, open
 func (s *sample) runWorker(do exchange, phase *atomic.Int32, latencies *metric.Distribution) {
 	start := time.Now()
 	for seq := 0; phase.Load() != phaseStop; seq++ {
-		counted := phase.Load() == phaseMeasure // include the last exchange, which may be the slowest
+		counted := phase.Load() == phaseMeasure // decided at the start, so that the last exchange counts; it may be the slowest
 		err := do(seq)
 		now := time.Now()
 		switch {

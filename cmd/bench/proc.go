@@ -47,6 +47,7 @@ func readMemoryField(pid int, field string) int64 {
 	for line := range strings.Lines(string(b)) {
 		if rest, ok := strings.CutPrefix(line, field); ok {
 			n, _ := strconv.ParseInt(strings.Fields(rest)[0], 10, 64)
+			// /proc reports the value in KiB.
 			return n << 10
 		}
 	}

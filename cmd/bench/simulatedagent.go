@@ -127,7 +127,7 @@ func (a *simulatedAgent) joinAny(ctx context.Context, servers []netip.AddrPort) 
 // join joins through one member. send sends a message to that member and returns its
 // response.
 func (a *simulatedAgent) join(to netip.AddrPort, send func(to netip.AddrPort, b []byte) ([]byte, error)) error {
-	var firstResp []byte // reused for later exchanges because it is short
+	var firstResp []byte // passed to the core for every exchange, so that it never processes the long member list
 	e := a.do(func(p *swim.Pool, now time.Duration) { p.Join(now, to) })
 	for len(e.Streams) > 0 {
 		s := e.Streams[0]

@@ -24,6 +24,8 @@ const (
 func runSoak(ctx context.Context, b *bench) error {
 	targets := b.targets
 	if b.cluster != nil {
+		// Report the memory of each target's own process instead of the whole
+		// cluster's.
 		for i := range targets {
 			targets[i].pids = nil
 		}

@@ -44,6 +44,8 @@ func (w *writerGroup) write(addr, key string, interval time.Duration) {
 	for n := 0; !w.stopped(); n++ {
 		if interval > 0 {
 			next = next.Add(interval)
+			// After a long delay, skip the missed writes instead of sending them in a
+			// burst.
 			if late := time.Since(next); late > interval {
 				next = time.Now()
 			}

@@ -21,7 +21,8 @@ func withToken(secret, path string) string {
 }
 
 // awaitResponse repeats a request until the response has the given status and contains
-// text.
+// text. Tests sometimes await the error that a write returns when it is repeated, such
+// as 404 for a delete, which shows that an earlier attempt took effect.
 func (p *agentProcess) awaitResponse(status int, text, method, path, body string) (resp response) {
 	p.t.Helper()
 	eventually(p.t, func() string {
@@ -191,6 +192,7 @@ func TestEnableACLsWithoutDowntime(t *testing.T) {
 		if resp, _ := s.do("GET", withToken(second, "/v1/kv/1"), ""); resp.status == 200 {
 			return ""
 		}
+		// The file must contain the reset index, which the rejection states.
 		if err := os.WriteFile(reset, []byte(regexp.MustCompile(`\d+`).FindString(rejection)+"\r\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}

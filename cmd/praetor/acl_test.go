@@ -73,6 +73,7 @@ var (
 func (ids randomIDs) replaceIDs(out string) string {
 	out = varyingFieldPattern.ReplaceAllString(usagePattern.ReplaceAllString(out, ""), "$1...")
 	return printedIDPattern.ReplaceAllStringFunc(out, func(id string) string {
+		// Built-in IDs are not random, so keep them.
 		if strings.Contains(id, "-0000-0000-0000-") {
 			return id
 		}

@@ -201,6 +201,7 @@ func newLogger(c config.Log, stderr io.Writer) (log *slog.Logger, level *slog.Le
 	if c.Syslog == "" {
 		return slog.New(h), level, reopen, nil
 	}
+	// An empty network and address select the local syslog daemon.
 	syslogOutput, err := newSyslog("", "", c.Syslog, c.JSON, level)
 	if err != nil { // not worth failing startup over
 		slog.New(h).Warn("agent: cannot log to syslog", "error", err)

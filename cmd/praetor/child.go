@@ -79,8 +79,9 @@ func (ch *child) run(ctx, lockCtx context.Context) error {
 }
 
 // start starts the command. A child process inherits ignored signals but not signal
-// handlers. While the command starts, start therefore catches and discards the signals
-// that this process otherwise ignores.
+// handlers. So that the command does not inherit ch.ignoredSignals, this process
+// catches and discards those signals, instead of ignoring them, until the command has
+// started.
 func (ch *child) start(cmd *exec.Cmd) error {
 	if len(ch.ignoredSignals) > 0 {
 		signal.Notify(make(chan os.Signal, 1), ch.ignoredSignals...)

@@ -130,6 +130,7 @@ func (cmd command) help(fs *flag.FlagSet) string {
 	listed := flag.NewFlagSet(cmd.name, flag.ContinueOnError)
 	listed.SetOutput(&options)
 	fs.VisitAll(func(f *flag.Flag) {
+		// A flag with an empty usage text is hidden.
 		if f.Usage != "" {
 			listed.Var(f.Value, f.Name, f.Usage)
 		}

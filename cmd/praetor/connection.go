@@ -99,7 +99,7 @@ func (c *connection) findToken(fs *flag.FlagSet) (origin string, err error) {
 		}
 		switch {
 		case errors.Is(err, textfile.ErrEmpty) && (fs.Name() == "login" || fs.Name() == "acl bootstrap"):
-			c.token = anonymousSecret // these need no token, and may be about to write that file
+			c.token = anonymousSecret // these commands need no token, and may be about to write that file
 		case err != nil:
 			return "", fmt.Errorf("%s: %w", source.origin, err)
 		case strings.ContainsFunc(c.token, unicode.IsControl):

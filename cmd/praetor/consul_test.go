@@ -17,6 +17,7 @@ func TestRestoreConsulSnapshot(t *testing.T) {
 	}
 	p := startDevAgent(t)
 	resp := p.mustDo(200, "PUT", "/v1/snapshot", string(archive))
+	// Each note has the form "COUNT x DESCRIPTION".
 	if w := resp.header.Get("Warning"); !strings.Contains(w, " x ") {
 		t.Errorf("Warning header = %q, want it to list the skipped data", w)
 	}

@@ -208,6 +208,7 @@ func TestServiceWeightsAndBlocksInFile(t *testing.T) {
 		}
 		s := cfg.Definitions.Services[0]
 		got := fmt.Sprint(s.Spec.Weights, s.Spec.Meta)
+		// An invalid definition gets a placeholder check whose kind is "unusable".
 		if len(s.Checks) > 0 {
 			got = string(s.Checks[0].Probe.Kind)
 		}

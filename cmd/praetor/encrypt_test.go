@@ -14,6 +14,7 @@ import (
 func newGossipKey(t *testing.T) string {
 	t.Helper()
 	out, stderr, code := runCLI(t, "keygen")
+	// 32 bytes take 44 characters in base64.
 	if code != 0 || len(strings.TrimSpace(out)) != 44 {
 		t.Fatalf("keygen: %q, %q, %d", out, stderr, code)
 	}
@@ -91,6 +92,7 @@ func TestStoredGossipKeyIsPrivateAndReused(t *testing.T) {
 		t.Fatalf("%q, %v, %v", b, err, info)
 	}
 	ps[1].kill()
+	// Replace -encrypt with a flag that has no effect.
 	for i, a := range ps[1].args {
 		if strings.HasPrefix(a, "-encrypt=") {
 			ps[1].args[i] = "-log-level=info"
@@ -174,6 +176,7 @@ func TestKeyRotationInRunningCluster(t *testing.T) {
 		}
 		old = key
 	}
+	// After the loop, old holds the newest key.
 	checkKeyFile := func(p *agentProcess, file string) {
 		t.Helper()
 		if b, err := os.ReadFile(filepath.Join(p.flagValue("data-dir"), "serf", file)); string(b) != `["`+old+`"]` {

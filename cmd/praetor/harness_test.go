@@ -301,6 +301,7 @@ func (p *agentProcess) awaitReady() *agentProcess {
 		if err != nil {
 			return err.Error()
 		}
+		// Without a leader, the body is an empty JSON string.
 		if resp.status != 200 || len(resp.body) < 4 {
 			return fmt.Sprintf("no leader known at %s: %d %s", p.ip, resp.status, resp.body)
 		}

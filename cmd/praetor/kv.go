@@ -309,6 +309,7 @@ variable. To delete every key, use -all.`,
 }
 
 func kvDelete(ctx context.Context, c *invocation, recurse, cas bool, index uint64) error {
+	// With -recurse, let an empty prefix through to get the specific error below.
 	key, err := keyArgument(c.args, recurse && len(c.args) == 1)
 	switch {
 	case err != nil:

@@ -266,6 +266,7 @@ func testLockLeaderFailover(t *testing.T, all []*agentProcess) {
 		t.Errorf("want the lock still held by %s, got holder %q and running processes %v: %s", originalSession, h, livePIDs(pids()), &longHolder.out)
 	}
 	b, _ := os.ReadFile(file)
+	// Three lockers take six turns each.
 	if turns := strings.Count(string(b), "begin\nend\n"); turns != 18 || len(b) != turns*len("begin\nend\n") {
 		t.Errorf("holders overlapped or missed a turn:\n%s", b)
 	}
@@ -282,6 +283,8 @@ func testLockAgentDies(t *testing.T, server, client *agentProcess) {
 		for _, pids := range previousHolders {
 			list = append(list, strconv.Itoa(pids()[0]))
 		}
+		// The next holder counts itself and the previous holders that are still
+		// running, and records an overlap if they exceed the slots.
 		line := fmt.Sprintf(`n=1; for p in %s; do kill -0 $p 2>/dev/null && n=$((n+1)); done; [ $n -le %d ] || echo overlap >> %s; echo %s >> %s`,
 			strings.Join(list, " "), slots, file, key, file)
 		return startBackground(t, "lock", addrFlag, fmt.Sprint("-n=", slots), key, line)

@@ -105,8 +105,9 @@ func (l *logFile) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// rotate starts a new file. If that fails, logging continues to the old file and the
-// next write tries again.
+// rotate renames the current file, starts a new one, and deletes the oldest rotated
+// files beyond l.maxFiles. If the new file cannot be started, logging continues to the
+// old one.
 func (l *logFile) rotate() {
 	now := l.now()
 	if os.Rename(l.path, l.rotatedName(strconv.FormatInt(now.UnixNano(), 10))) != nil || l.open() != nil {

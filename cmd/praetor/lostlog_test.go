@@ -45,6 +45,7 @@ func TestAcknowledgedWriteSurvivesDeletedLog(t *testing.T) {
 	second.run()
 	third.run()
 	second.awaitLog("start the servers that still have their logs")
+	// Without a leader, the body is an empty JSON string.
 	if resp, err := third.do("GET", "/v1/status/leader", ""); err != nil || len(resp.body) > 3 {
 		t.Errorf("a leader was elected while the only server with the complete log was down: %s %v", resp.body, err)
 	}

@@ -109,6 +109,7 @@ func run(ctx context.Context, args []string, s streams) int {
 		fmt.Fprintf(s.stderr, "praetor has no command %q: %s.\n", name, reason)
 		return exitUnknown
 	}
+	// A group name has one or two words. Try the longer name first.
 	for words := min(2, len(args)); words > 0; words-- {
 		group := strings.Join(args[:words], " ")
 		if about, ok := groupSynopses[group]; ok {

@@ -319,6 +319,7 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 			code <- c
 		}()
 		eventually(t, func() string {
+			// Each round lets the restore append four more log entries before the kill.
 			if len(code) == 0 && lastIndex(leader) < before+4*round {
 				return "the restore is not making progress"
 			}

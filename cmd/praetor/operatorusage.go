@@ -19,9 +19,11 @@ Counts the nodes, services and service instances in the catalog.
     dc2         5      3         9`,
 	options: func(fs *flag.FlagSet) action {
 		all := fs.Bool("all-datacenters", false, "query every datacenter")
+		// Consul's -billable and -connect are accepted but hidden and ignored.
 		fs.Bool("billable", false, "")
 		fs.Bool("connect", false, "")
 		return func(ctx context.Context, c *invocation) error {
+			// The empty name selects the agent's own datacenter.
 			names, err := []string{""}, noArguments(c)
 			if err == nil && *all {
 				names, err = c.client.Catalog.Datacenters(ctx)

@@ -147,6 +147,8 @@ func TestAllServersPartitioned(t *testing.T) {
 	}
 	for _, p := range ps {
 		eventually(t, func() string {
+			// A follower has asked for pre-votes since it last followed a leader. The
+			// leader has stepped down.
 			if out := p.out.String(); !strings.Contains(out[strings.LastIndex(out, "follows")+1:], "asks for pre-votes") && !strings.Contains(out, "steps down") {
 				return p.ip + " has not detected the partition"
 			}

@@ -182,6 +182,7 @@ func testDataCompatibility(t *testing.T, release string) {
 		return len(list)
 	}
 	large := strings.Repeat("large", 100_000)
+	// Upgrade, then roll back. "" selects the current binary.
 	for _, binary := range []string{"", oldBinary} {
 		before := snapshots()
 		eventually(t, func() string {
@@ -280,6 +281,7 @@ func testUpgradeAndRollback(t *testing.T, release string) {
 			t.Errorf("the client agent wrote %q but read %q", p.ip, got)
 		}
 	}
+	// Upgrade, then roll back. "" selects the current binary.
 	for _, binary := range []string{"", oldBinary} {
 		for i, p := range ps {
 			p.restartWithBinary(binary)

@@ -80,6 +80,7 @@ func TestReloadAppliesReloadableSettings(t *testing.T) {
 
 	putFile(t, dir, "a.hcl", `limits { request_limits { mode = "enforcing", write_rate = 0.001 } }`)
 	p.mustDo(200, "PUT", "/v1/agent/reload", "")
+	// The burst allows one write, and the second exceeds the rate.
 	p.mustDo(200, "PUT", "/v1/kv/a", "")
 	p.mustDo(429, "PUT", "/v1/kv/a", "")
 }
@@ -116,6 +117,7 @@ func TestReloadChangesConnectionLimit(t *testing.T) {
 		return resp.StatusCode == http.StatusOK
 	}
 	operator := connect()
+	// The operator's connection alone reaches a limit of 1. 0 means no limit.
 	for _, limit := range []int{1, 100, 1, 0} {
 		putFile(t, dir, "a.hcl", fmt.Sprintf("limits { http_max_conns_per_client = %d }", limit))
 		if !served(operator, "PUT", "/v1/agent/reload") {

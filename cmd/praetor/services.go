@@ -129,7 +129,7 @@ func readDefinitions(c *invocation, d api.ServiceDefinition, flagName, flagValue
 			return nil, err
 		case len(services) == 0:
 			return nil, fmt.Errorf(`%s: no service found: expected {"service": {...}} or {"services": [...]}`, name)
-		case hasTopLevelChecks && flagName == "name": // without its check, the service would always be healthy
+		case hasTopLevelChecks && flagName == "name": // when registering: without its check, the service would always be healthy
 			return nil, fmt.Errorf("%s: a top-level check would not be registered: move it into the service definition", name)
 		}
 		all = append(all, services...)

@@ -118,6 +118,7 @@ To hold a lock while a command runs, use 'praetor lock' instead.`,
 			if err := noArguments(c); err != nil {
 				return err
 			}
+			// To the client, a LockDelay of 0 means the default.
 			if s.LockDelay == 0 {
 				s.LockDelay = client.NoLockDelay
 			}

@@ -149,6 +149,7 @@ queries. The output lists everything that was preserved or skipped.`,
 				return err
 			}
 			defer f.Close()
+			// Verify the file before uploading it.
 			if _, err := inspectSnapshot(c.args[0], inspectOptions{}); err != nil {
 				return fmt.Errorf("restore: %w", err)
 			}

@@ -214,8 +214,8 @@ func (f federation) testFailover(t *testing.T) {
 // testServerFailure kills each remote server that the client depends on, in turn.
 func (f federation) testServerFailure(t *testing.T) {
 	expectElections(t, "kills the leader of dc2")
-	// These include the server that receives the client's requests and the leader that
-	// handles them, which may be the same server.
+	// The list includes the server that receives the client's requests and the leader
+	// that handles them, which may be the same server.
 	for _, p := range []*agentProcess{awaitLeader(t, f.dc2), f.dc2[0], f.dc2[1]} {
 		p.kill()
 		eventually(t, func() string {

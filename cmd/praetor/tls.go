@@ -34,6 +34,7 @@ and anyone who has it can issue server certificates.
 	local: true,
 	options: func(fs *flag.FlagSet) action {
 		var o certOptions
+		// By default, a CA is valid for five years.
 		o.register(fs, 1825)
 		fs.StringVar(&o.Name, "common-name", "", "common `name` of the CA (default: a name with a random suffix)")
 		constrained := fs.Bool("name-constraint", false, "restrict the CA to signing names in the domain and localhost")
@@ -177,6 +178,7 @@ func (o *certOptions) createCert(c *invocation, role string) error {
 		fmt.Fprintf(c.stderr, "Warning: the CA expires before the certificate, on %s\n", ca.Leaf.NotAfter.Format(time.DateOnly))
 	}
 	fmt.Fprintf(c.stdout, "==> Using %s and %s\n", caFile, keyFile)
+	// Use the lowest number whose files do not exist yet.
 	for n := 0; ; n++ {
 		if err := saveKeyPair(c.stdout, fmt.Sprintf("%s-%s-%s-%d", o.dc, role, o.domain, n), cert); !errors.Is(err, os.ErrExist) {
 			return err

@@ -112,6 +112,7 @@ func (p *agentProcess) awaitPlaintext(want bool) {
 		}
 		defer c.Close()
 		c.SetDeadline(time.Now().Add(hangTimeout))
+		// "F" is the first byte of a framed RPC connection.
 		c.Write([]byte("F"))
 		if n, _ := c.Read(make([]byte, 1)); (n == 1) != want {
 			return fmt.Sprintf("%s responded to plaintext with %d bytes", p.ip, n)

@@ -240,7 +240,7 @@ func TestScriptChecksAreDisabledByDefault(t *testing.T) {
 		}
 		return "no check explains how to enable scripts"
 	})
-	eventually(t, func() string { // the node's ping check does not run either, and excludes no service
+	eventually(t, func() string { // ping is disabled too, but does not remove mysql from DNS
 		if r := server.dig("mysql.service.consul", dns.TypeSRV); len(r.Answer) != 1 {
 			return fmt.Sprintf("SRV of mysql: %v", r)
 		}

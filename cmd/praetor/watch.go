@@ -119,6 +119,7 @@ func (o watchOptions) states(ctx context.Context, read stateReader) iter.Seq2[wa
 		last := "" // ID of the last event yielded
 		for v, err := range client.Watch(ctx, o.queryOptions, query) {
 			if events, ok := v.([]api.UserEvent); ok && err == nil {
+				// If last is not in the list, i is -1 and all events are new.
 				i := slices.IndexFunc(events, func(e api.UserEvent) bool { return e.ID == last })
 				if events = events[i+1:]; len(events) > 0 {
 					last = events[len(events)-1].ID

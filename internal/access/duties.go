@@ -80,9 +80,9 @@ func (g *Guard) Write(ctx context.Context, c acl.Command) (acl.Row, error) {
 	return stored.Row, err
 }
 
-// SetUp creates the initial management token if the configuration calls for one. It
-// does so at most once per startup. It calls SaveBootstrapToken again whenever a
-// restore or a bootstrap reset has changed the bootstrap token.
+// SetUp creates the initial management token if the configuration calls for one, at
+// most once per startup. It passes the bootstrap token to SaveBootstrapToken, and does
+// so again whenever a restore or a bootstrap reset has changed that token.
 func (g *Guard) SetUp(ctx context.Context) error {
 	secret := g.Tokens.For(InitialManagement).Secret
 	if g.setUpAccessor.Load() == g.Store.View().ACL.First || g.IsSecondary() || secret == "" && g.SaveBootstrapToken == nil {

@@ -176,6 +176,8 @@ func (g *Guard) identify(ctx context.Context, secret, datacenter string, w *radi
 	}
 	age := g.stateAge()
 	unknown := g.Store.View().ACL.TokenBySecret(secret, nil) == nil // the token may have just been created
+	// Catch up if the state is older than the TTL, or if the token is unknown and this
+	// datacenter stores global tokens.
 	if (age > g.CachePolicy.TTL || unknown && (g.ReplicateTokens || !g.IsSecondary())) && g.tryCatchUp(ctx) {
 		age = 0
 		_ = g.SetUp(ctx) // Run reports its errors

@@ -59,8 +59,8 @@ type lookup struct {
 func (g *Guard) resolveRemote(ctx context.Context, secret string) (acl.Identity, time.Duration, error) {
 	g.remote.mu.Lock()
 	id, age := g.remote.cache.Get(acl.DigestOf(secret), g.uptime())
-	// A failure counts only if it is recent. After an older one, the servers may have
-	// returned and deleted the token more than a TTL ago.
+	// Treat the servers as down only if a lookup failed within the last TTL. After an
+	// older failure, they may have recovered and deleted the token more than a TTL ago.
 	down := g.remote.failing && g.uptime()-g.remote.lastSent <= g.CachePolicy.TTL
 	skipWait := down || g.CachePolicy.Down == acl.DownAsync
 	g.remote.mu.Unlock()
@@ -118,6 +118,8 @@ func (g *Guard) startLookup(secret string, cacheResult bool) *lookup {
 		return l
 	}
 	l, sent := &lookup{done: make(chan struct{})}, g.uptime()
+	// Cached tokens are exempt from the limit, so that a flood of unknown secrets
+	// cannot keep them from being refreshed.
 	if cached, _ := r.cache.Get(digest, sent); cached.Token == nil && len(r.inFlight) >= maxLookups {
 		l.err = state.ErrBusy
 		close(l.done)

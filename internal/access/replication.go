@@ -137,6 +137,8 @@ func (g *Guard) replicateOnce(ctx context.Context) (upToDate bool, err error) {
 	}
 	localCopy := s.Copy
 	if localCopy.Tokens != g.ReplicateTokens || leading && !g.replicator.compared {
+		// No export has index 0, so the primary responds immediately instead of waiting
+		// for a change.
 		localCopy.Index = 0
 	}
 	var e acl.Export
@@ -167,6 +169,8 @@ func (g *Guard) replicateOnce(ctx context.Context) (upToDate bool, err error) {
 		if err := g.CatchUp(ctx); err != nil {
 			return false, err
 		}
+		// The command just written marked the copy as incomplete, so a nonzero index
+		// means that another leader has finished a copy since.
 		if s = g.Store.View().ACL; s.Copy.Index != 0 {
 			return false, nil
 		}

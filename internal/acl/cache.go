@@ -39,8 +39,8 @@ func (p CachePolicy) Accepts(age time.Duration) bool {
 	return age <= p.TTL || p.Down != DownDeny
 }
 
-// AllowsUnknown returns the default policy for a token that cannot be resolved and is
-// not cached.
+// AllowsUnknown reports whether a token that cannot be resolved and is not cached is
+// treated as if the default policy were allow.
 func (p CachePolicy) AllowsUnknown(allowByDefault bool) bool {
 	return p.Down == DownAllow || p.Down != DownDeny && allowByDefault
 }
@@ -68,6 +68,7 @@ type cacheEntry struct {
 // entries.
 func (c *Cache) Put(secret Digest, id Identity, at time.Duration) {
 	if e := c.entries[secret]; e != nil {
+		// An older result does not replace a newer one, unless it reports a deletion.
 		if old := e.Value.(*cacheEntry); at >= old.validAt || id.Token == nil {
 			old.identity, old.validAt = id, max(at, old.validAt)
 		}

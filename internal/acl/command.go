@@ -192,6 +192,8 @@ func (t *txn) delete(s *State, refs []Ref) error {
 			}
 		}
 		for _, token := range All[*Token](s, nil) {
+			// Replicated global tokens are left alone, because the primary datacenter
+			// owns them.
 			if strings.EqualFold(token.AuthMethod, method.Name) && (token.Local || !s.Copy.Tokens) {
 				t.remove(RefOf(token))
 			}

@@ -22,6 +22,7 @@ type Export struct {
 
 // Export returns the policies and roles, plus the global tokens if tokens is true.
 func (s *State) Export(tokens bool, w *radix.Waiter) Export {
+	// The index is at least 1, because 0 marks an incomplete copy.
 	e := Export{Copy: Copy{max(s.Index, 1), tokens}}
 	for _, r := range s.rows.All(rowPrefix, w) {
 		switch r := r.(type) {

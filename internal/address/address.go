@@ -103,6 +103,8 @@ func selectAddresses(registered catalog.ServiceAddress, wan bool, tagged func(st
 		}
 		a.Port = cmp.Or(a.Port, base.Port)
 		s.IPs[family] = netip.AddrPortFrom(ip, uint16(a.Port))
+		// The tag replaces Main if it is in the same family, or if it is a WAN tag and
+		// there is no main address yet.
 		if family == mainFamily || wan && s.Main.Address == "" && tagged(wanTags[family]).Address != "" {
 			s.Main = a
 		}

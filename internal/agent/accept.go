@@ -100,7 +100,9 @@ func (d *datacenters) Accept(ctx context.Context, name, cluster string) (r api.A
 	})
 	running := d.runningServers(ctx, listing.Binding)
 	chosen := wan.Candidate{Identity: listing.Identity, Servers: listing.Servers}
-	// Repeating the command only reports which servers still lack the change.
+	// If an operator has already accepted this cluster and it is running, the command
+	// is a repeat. It then changes nothing and only reports which servers still lack
+	// the binding.
 	if repeated := listing.Version > 0 && len(running) > 0 && (cluster == formatClusterID(listing.Cluster) || cluster == "" && len(listing.Candidates) == 0); !repeated {
 		if chosen, err = chooseCandidate(listing, cluster, running); err != nil {
 			return r, err
@@ -110,6 +112,7 @@ func (d *datacenters) Accept(ctx context.Context, name, cluster string) (r api.A
 	round := b.runRound(context.WithoutCancel(ctx), true)
 	r = api.AcceptResult{DatacenterCluster: apiCluster(chosen.Identity, chosen.Servers), Unreached: []string{}}
 	for _, p := range append(round.unreachable, round.legacy...) {
+		// Skip the servers of the cluster that was just replaced.
 		if !strings.EqualFold(p.Datacenter, name) || p.Cluster == chosen.Cluster {
 			r.Unreached = append(r.Unreached, p.Name)
 		}

@@ -102,6 +102,8 @@ func (g guardedCluster) NodeEntries(ctx context.Context, node string) (local.Vie
 		services := filterVisible(v.Services, caller.MayReadService)
 		return local.View{Node: v.Node, Services: services, Checks: filterVisible(v.Checks, caller.MayReadCheck), Partial: len(services) < len(v.Services)}, nil
 	case mayForceLeave(caller, g.guard.Store.View().Catalog, node):
+		// Reveal only the serfHealth check, which force-leave needs to confirm that the
+		// node has failed.
 		return local.View{Node: &catalog.Node{Node: node}, Checks: filterVisible(v.Checks, func(check *catalog.Check) bool { return check.CheckID == catalog.SerfHealth })}, nil
 	}
 	return local.View{Partial: true}, nil

@@ -108,6 +108,8 @@ func (a *Agent) loadACLInUse() error {
 	if errors.Is(err, os.ErrNotExist) {
 		_, err = os.Stat(a.data.file(fileBootstrapToken))
 	}
+	// The cluster checks tokens if either file exists, unless fileACLInUse says
+	// "false".
 	a.aclMode.inUse.Store(!errors.Is(err, os.ErrNotExist) && strings.TrimSpace(string(text)) != "false")
 	return nil
 }

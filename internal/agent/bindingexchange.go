@@ -37,8 +37,11 @@ func (b *binder) run(ctx context.Context) {
 					d.Bind(name, time.Now().UnixMilli())
 				}
 			}
+			// contacted is true if this server knows another datacenter, or has reached
+			// all of its join targets and all local servers.
 			contacted := len(d.Names()) > 1 || b.targetsResponded.Load() && len(b.missingNeighbors()) == 0
 			d.Joining = d.Joining && !r.neighborSynced && !(r.hasQuorum && contacted) && time.Since(start) < joinTimeout
+			// The +1 keeps the time positive, as ExpireAbsent requires.
 			d.ExpireAbsent(time.Since(start)+1, b.cfg.Join.ReapAfterWAN)
 			if d.Joining {
 				delay = compareDelay
@@ -136,6 +139,7 @@ func (b *binder) runRound(ctx context.Context, includeFailed bool) roundResult {
 	exchanges.Wait()
 	voters := b.driver.core.Status().Config.Voters
 	otherVoters := len(slices.DeleteFunc(slices.Clone(voters), func(p raft.Peer) bool { return string(p.ID) == b.nodeID }))
+	// Together with this server, half of the other voters form a majority.
 	r.hasQuorum = len(voters) > 0 && 2*responded >= otherVoters
 	return r
 }

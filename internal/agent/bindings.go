@@ -176,6 +176,9 @@ func (b *binder) update(f func(*wan.Directory)) {
 		bindings, conflicts, joining, newCandidate = d.Bindings(), describeConflicts(d), d.Joining, d.TakeNewCandidate()
 	})
 	rebound := b.logChanges(bindings, conflicts)
+	// Write the file if the bindings changed or the last write failed. Also create it
+	// once joining is complete, even without changes, so that a restart does not repeat
+	// the wait.
 	if b.data != nil && (!reflect.DeepEqual(bindings, b.stored) || b.storeErr != nil || !b.hasFile && !joining && b.targetsResponded.Load()) {
 		text, err := json.Marshal(bindingsFile{bindingsFormat, bindings})
 		if err == nil {

@@ -137,6 +137,8 @@ func TestDuplicateClusterNeverReceivesRequests(t *testing.T) {
 				m.expectResponse(1, "PUT", "/v1/kv/a?dc=dc2", "500 ")
 				m.kill(1)
 				m.boot(1)
+				// Server 4 is a new server in dc1, and server 5 starts a third
+				// datacenter. Neither may send requests to the duplicate.
 				m.startFresh(4, "d", "dc1", "-retry-join=127.0.0.1")
 				m.startFresh(5, "e", "dc3", "-bootstrap", joinDC1)
 				time.Sleep(20 * time.Second)
@@ -186,6 +188,7 @@ func TestBindingToDuplicateClusterIsCorrected(t *testing.T) {
 }
 
 func TestRebuiltDatacenterWorksAfterAccept(t *testing.T) {
+	// n is the number of the rebuilt server, which determines its address.
 	for name, n := range map[string]int{"same address": 2, "new name": 3, "new address": 4} {
 		runMultiDC(t, name, func(m *multiDC) {
 			m.startFresh(5, "e", "dc3", "-bootstrap", joinDC1)

@@ -43,6 +43,8 @@ func (a *serverAgent) reportWaiting(ctx context.Context) {
 		}
 		expect, members := a.cfg.Server.BootstrapExpect, a.lan.Members()
 		if st := a.driver.core.Status(); len(st.Config.Voters) > 0 {
+			// Warn about a missing leader only if the previous check also found none,
+			// or if the core knows the reason.
 			if (leaderless || st.BlockedReason != "") && st.Leader == "" {
 				a.log.Warn("agent: " + cmp.Or(st.BlockedReason, leaderlessReason(st.Config, members)))
 			}

@@ -75,8 +75,8 @@ func writeMark(d wal.Disk, m server.CommitMark) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// storeCommitMarks periodically stores the server's commit position if it has advanced,
-// and does so one last time when ctx is canceled.
+// storeCommitMarks stores the server's commit position, if it has advanced, every
+// markInterval and once more when ctx is canceled.
 func (a *serverAgent) storeCommitMarks(ctx context.Context) {
 	var stored raft.Position
 	ticker := time.NewTicker(markInterval)

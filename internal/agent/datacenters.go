@@ -50,6 +50,7 @@ func (d *datacenters) withAbsentServers(ms []swim.Member) []swim.Member {
 // othersByDistance returns the other datacenters, nearest first, and whether the list
 // may be incomplete.
 func (d *datacenters) othersByDistance() (names []string, incomplete bool) {
+	// The first name is the local datacenter.
 	d.View(func(dir *wan.Directory) { names, incomplete = dir.Names()[1:], dir.Joining })
 	return names, incomplete
 }

@@ -8,7 +8,8 @@ import (
 	"praetor/internal/lib/entropy"
 )
 
-// An agent must be able to restart on a full disk.
+// Storing the node ID must be skipped if it is unchanged, so that an agent can restart
+// on a full disk.
 func TestUnchangedNodeIDIsNotRewritten(t *testing.T) {
 	const id = "11111111-2222-3333-4444-555555555555"
 	d := &dataDir{path: t.TempDir()}

@@ -89,6 +89,8 @@ func (d testDisk) saveSnapshot(index, first raft.Index) raft.SnapshotMeta {
 func TestLogIsCompactedOnlyUpToSavedSnapshot(t *testing.T) {
 	d := newTestDisk(t)
 	d.append(1)
+	// The snapshot ends at index 1, while the core needs entries only from index 201.
+	// saveSnapshot fails the test if compaction fails.
 	d.saveSnapshot(1, 201)
 }
 

@@ -16,7 +16,7 @@ import (
 //	more than 3 plus logReserveBytes      none
 //	less than 3 plus logReserveBytes      log a warning
 //	less than 1.25 plus logReserveBytes   remove the older of the two snapshots first
-//	still less than 1.25             skip the snapshot and keep all log entries
+//	still less than 1.25                  skip the snapshot and keep all log entries
 type diskSpace struct {
 	log  *slog.Logger
 	free func() (bytes uint64, known bool)

@@ -82,7 +82,8 @@ func (d *driver) applyEffects(now time.Duration) {
 		if len(e.Writes) == 0 {
 			return
 		}
-		d.core.Persisted(now, e.Writes[len(e.Writes)-1].ID) // this may have further effects
+		// Without a disk, writes count as persisted immediately.
+		d.core.Persisted(now, e.Writes[len(e.Writes)-1].ID) // may produce further effects, so loop again
 	}
 }
 

@@ -128,6 +128,7 @@ func (c *memCluster) stop() {
 func (c *memCluster) startForwarder(n, server int) {
 	for other := 1; other <= 3; other++ {
 		if other != server {
+			// AddRule takes effect now. The deferred call removes the rule.
 			defer c.net.AddRule(memnet.Rule{From: memAddr(n), To: memAddr(other), Port: 8300, Loss: 1})()
 		}
 	}
@@ -286,6 +287,7 @@ func TestFailoverMovesBlockingQuery(t *testing.T) {
 				time.Sleep(time.Second)
 				_ = c.do(follower, "PUT", "/v1/kv/a", "changed") // if this fails, the query times out
 			})
+			// The fault occurs after 5s, and the query has another 4s to return.
 			c.expectSuccessWithin((5+4)*time.Second, 0, clientAgentNum, "GET", fmt.Sprintf("/v1/kv/a?index=%d&wait=30s", index), "")
 		})
 	}
@@ -330,6 +332,7 @@ func TestFailoverToleratesSlowServer(t *testing.T) {
 			c.net.AddRule(memnet.Rule{From: memAddr(n), To: memAddr(clientAgentNum), Delay: 2 * time.Second})
 		},
 		"pause": func(c *memCluster, n int) {
+			// AddRule takes effect now, and the timer removes the rule.
 			time.AfterFunc(3*time.Second, c.net.AddRule(memnet.Rule{From: memAddr(n), Delay: 3 * time.Second}))
 		},
 	} {

@@ -24,7 +24,8 @@ import (
 // none is. Every server runs one.
 //
 // Joining a single server is enough. That server uses the LAN pool to find the local
-// servers that are missing from the WAN pool and joins them, and they do the same.
+// servers that are missing from the WAN pool and joins them. Every other server repeats
+// this check.
 //
 // When an operator removes the datacenter from the WAN pool, one server leaves and
 // announces this in the LAN pool through roster.TagWANToggles. The other servers follow,

@@ -200,9 +200,9 @@ func (a *Agent) hasJoinTargets() bool {
 	return len(a.cfg.Join.LAN) > 0 || gossip.HasKnownMembers(a.data.file(fileLAN))
 }
 
-// allowBootstrap allows a server to bootstrap a new cluster, if it is configured to do
-// so. Until then, the server waits for its join targets, which may already have a
-// cluster.
+// allowBootstrap lets a server that is configured to bootstrap a new cluster go ahead.
+// Until allowBootstrap is called, the server waits for its join targets, which may
+// already have a cluster.
 func (a *Agent) allowBootstrap() {
 	if a.server != nil {
 		a.server.driver.Post(context.Background(), a.server.driver.core.ReleaseBootstrap)

@@ -99,7 +99,7 @@ func validateKeyChange(out *api.Keyring, req keyring.Request, responses []keyRes
 		switch {
 		case req.Op == keyring.Use && !slices.Contains(resp.Keys, req.Key):
 			out.Note(resp.name, "the key is not installed")
-		case req.Op == keyring.Remove && resp.Keys[0] == req.Key: // a ring is never empty
+		case req.Op == keyring.Remove && resp.Keys[0] == req.Key: // Keys[0] is the primary key; a ring is never empty
 			out.Note(resp.name, "the key is the primary key, which is used for encryption")
 		}
 	}

@@ -242,6 +242,9 @@ func (s *secureServer) checkRoutes(listener string, via http.RoundTripper, hidde
 				}
 				status, text := s.send(via, method.Name, path, token, "")
 				leaks := strings.Contains(text, "private-") || strings.Contains(text, gossipKey) || strings.Contains(text, rootToken)
+				// The first two cases are failures: a hidden route that exists or a
+				// request with no response, and a non-public route that leaks data or
+				// accepts a write.
 				switch {
 				case absent && status != 404, status == 0:
 				case status == 200 && !slices.Contains(publicRoutes, route.Path) && (leaks || method.Name != "GET"):

@@ -55,6 +55,7 @@ func TestDroppedGossipIsCountedByReason(t *testing.T) {
 		{"malformed", func() { sendTCP(wire.AppendFrame(nil, []byte("\x01garbage"))) }},
 		{"oversized", func() { sendUDP(make([]byte, 32<<10)) }},
 		{"oversized", func() { sendTCP(binary.BigEndian.AppendUint32(nil, 1<<31)) }},
+		// The first byte is the protocol version, and 9 is unsupported.
 		{"version", func() { sendUDP([]byte("\x09\x00\x00\x00\x00\x00")) }},
 		{"label", func() { sendUDP(foreignPacket(t, addr)) }},
 	} {
@@ -80,6 +81,7 @@ func foreignPacket(t *testing.T, dest netip.AddrPort) []byte {
 		t.Fatal(err)
 	}
 	a.Join(0, dest)
+	// Complete the join, so that a has a member to probe.
 	for range 2 {
 		for _, s := range a.Effects().Streams {
 			reply, err := b.StreamRequest(0, cfg.Addr, s.Data)

@@ -98,6 +98,8 @@ func (a *Agent) applyPeerSettings(s securitySettings) {
 	if s.ACL == aclDeny && !a.serversDeny() && a.aclTag() != "deny" && (a.cfg.ACL.Enabled || a.adoptsACLs()) {
 		a.log.Warn("acl: a server has default_policy deny, so this agent also denies by default; start it with the same acl settings or with -secure")
 	}
+	// Trim leaves a nonempty string if some old requirement letter is missing from the
+	// new set.
 	if old := a.peerSecurity.get(); old.ACL == aclDeny && s.ACL != aclDeny || strings.Trim(old.Demands, s.Demands) != "" {
 		a.log.Warn("agent: the other servers' security settings have become weaker; if this is unintended, check their acl, tls and encrypt settings")
 	}

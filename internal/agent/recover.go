@@ -53,7 +53,7 @@ func OpenRecovery(path string, log LogDisk) (_ *Recovery, err error) {
 			r.Close()
 		}
 	}()
-	id, err := r.data.nodeID("", true, entropy.Source{}) // with a log, no ID is generated
+	id, err := r.data.nodeID("", true, entropy.Source{}) // never generates an ID, because the directory has a log
 	if err = cmp.Or(err, r.data.openLogDisk()); err != nil {
 		return nil, err
 	}

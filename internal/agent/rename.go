@@ -32,6 +32,7 @@ func (a *serverAgent) relabelNodes(ctx context.Context) bool {
 	nodes, _ := s.Nodes(nil)
 	var ops []state.Operation
 	for _, n := range nodes {
+		// A node without a serfHealth check has no agent, so it is external.
 		if n.Datacenter != dc && n.Datacenter != "" && s.Check(n.Node, catalog.SerfHealth) == nil {
 			row := &catalog.Registration{Node: *n}
 			row.Node.Datacenter = dc

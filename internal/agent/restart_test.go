@@ -125,6 +125,7 @@ func TestMaintenanceSurvivesRestart(t *testing.T) {
 	}
 	restart()
 	must(a.services.RegisterService(ctx, api.ServiceDefinition{Name: "web"}, false))
+	// The empty service name stands for the node itself.
 	for _, service := range []string{"", "db", "web"} {
 		must(a.services.Maintenance(ctx, service, true, "a new disk"))
 	}

@@ -41,6 +41,7 @@ func TestScriptsOverHTTPMustBeEnabled(t *testing.T) {
 				a.api.ServeHTTP(w, httptest.NewRequest("PUT", path, strings.NewReader(body)))
 				return w.Code
 			}
+			// The query strings serve only to make the map keys distinct.
 			for path, body := range map[string]string{
 				"/v1/agent/check/register":    `{"Name": "c", "Args": ` + script + `, "Interval": "1h"}`,
 				"/v1/agent/check/register?x":  `{"Name": "d", "ScriptArgs": ` + script + `, "Interval": "1h"}`,

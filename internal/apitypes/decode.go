@@ -88,7 +88,7 @@ func (d decodeTarget) ignoredFields() *IgnoredFields {
 // commonFields lists the fields that every object may have.
 var commonFields = Fields{
 	"Namespace": Unsupported, "Partition": Unsupported, "PeerName": Unsupported,
-	"Token": nil, "WriteRequest": nil, // accepted like ?token
+	"Token": nil, "WriteRequest": nil, // accepted but ignored
 }
 
 // decodeTarget is the destination of a decoded JSON object.

@@ -24,6 +24,7 @@ func (r *reader) readACL() {
 			}
 		}
 	}
+	// Consul records no bootstrap index, so the snapshot's index stands in for it.
 	if len(acl.All[*acl.Token](r.state.ACL, nil)) > 1 { // any token besides the anonymous one implies a bootstrap
 		r.state.ACL.Bootstrap = r.index
 		r.chooseBootstrapToken()

@@ -45,7 +45,9 @@ func (m *msgpack) readUint(n int) uint64 {
 }
 
 // value decodes the next value as nil, bool, int64, uint64, float64, string, []any or
-// map[string]any. Map entries whose key is not a string are skipped.
+// map[string]any. Map entries whose key is not a string are skipped. The first byte
+// gives the type and, within each range of types, the value, its length or the size of
+// its length field; see the MessagePack specification.
 func (m *msgpack) value(depth int) any {
 	if depth > maxDepth && m.err == nil {
 		m.err = errTooDeep

@@ -156,6 +156,8 @@ func compareCatalog(t *testing.T, s *State, want apiResponses) {
 }
 
 func TestInvalidStateIsRejected(t *testing.T) {
+	// The minimal state has LastIndex 7 and only the final record (kind 29), whose
+	// value is nil (0xc0).
 	state := append([]byte(magic), 7, 29, 0xc0)
 	if _, err := Read(state); err != nil {
 		t.Errorf("Read(minimal state) = %v, want nil", err)

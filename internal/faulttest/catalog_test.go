@@ -157,6 +157,8 @@ func cacheAge(u *user) {
 		if r.header.Get("X-Cache") == "HIT" && directive != "" && age > 2 {
 			reader.failf("%v with Age %d; want an age that %q allows", r, age, directive)
 		}
+		// The response has n instances, so the first missing registration was
+		// acknowledged at ackTimes[n].
 		if n := int(r.number("#")); n < port && r.sent.Sub(ackTimes[n]) > time.Duration(age)*time.Second+detectionDelay {
 			reader.failf("%v with Age %d; missing a write acknowledged %v earlier", r, age, r.sent.Sub(ackTimes[n]))
 		}
@@ -187,6 +189,8 @@ func remoteDiscovery(u *user) {
 		local.dig(s+".node."+remote.dc.name+".consul.", dns.TypeA).wantBody("198.51.100.5")
 		local.dig("example.test.", dns.TypeA).wantBody(recursedAddress)
 	})
+	// Each pair is a request path and the response field that must hold the WAN
+	// address.
 	translated := pick(u.rng, [2]string{"catalog/nodes?filter=Node==`" + s + "`&", "*.Address"}, [2]string{"catalog/node/" + s + "?", "Node.Address"},
 		[2]string{"catalog/node-services/" + s + "?", "Node.Address"}, [2]string{"health/service/" + s + "?cached&", "*.Node.Address"})
 	local.get(translated[0]+"dc="+remote.dc.name).wantField(translated[1], "198.51.100.5")

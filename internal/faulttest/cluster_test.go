@@ -93,6 +93,8 @@ func newCluster(r *run) *cluster {
 		c.dcs = append(c.dcs, dc)
 		// dc1 has two client agents, and dc2 has one.
 		for j := range servers + 2 - i {
+			// The name is "s" for a server or "c" for a client, followed by the
+			// datacenter's number and the machine's number.
 			n := c.newNode(dc, fmt.Sprintf("%c%d%d", "cs"[toInt(j < servers)], i+1, j+1), address(i+1, j+1), j < servers)
 			c.nodes, dc.nodes = append(c.nodes, n), append(dc.nodes, n)
 		}
@@ -222,7 +224,7 @@ func (n *node) installCertificates() {
 	}
 	cert, key, err := pki.Encode(issueCert(n.cas[len(n.cas)-1], name, n.addr.AsSlice()))
 	panicOnError(err)
-	file := fmt.Sprint("cert", len(n.cas)*int(n.seed%2)) // a renewal overwrites the files or uses new names
+	file := fmt.Sprint("cert", len(n.cas)*int(n.seed%2)) // on odd seeds a renewal uses new file names; on even seeds it overwrites the files
 	n.config["ports"] = object{"http": -1, "https": 8501}
 	n.config["tls"] = object{
 		"defaults": object{

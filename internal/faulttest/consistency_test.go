@@ -112,6 +112,7 @@ func (r *response) outcomeUnknown() bool {
 		r.requireDefinite()
 		return false
 	}
+	// During a fault, a 403 may only mean that the agent does not have the token yet.
 	return r.failed() || r.status == 403
 }
 

@@ -71,7 +71,8 @@ func longWait(u *user) {
 	})
 }
 
-// largeValues exercises both protocols between agents: short frames and HTTP/2.
+// largeValues exercises both protocols between agents: frames for small values and
+// HTTP/2 for large ones.
 func largeValues(u *user) {
 	key := "kv/" + u.uniqueName("large")
 	value := strings.Repeat("0123456789abcdef", pick(u.rng, 100, 4200, 4200, 30_000))
@@ -171,6 +172,8 @@ func sessionLocks(u *user) {
 // delay.
 func sessionChecks(u *user) {
 	key, node := "kv/"+u.uniqueName("delayed"), u.uniqueName("holder")
+	// These are four ways to specify a 15s lock delay: a duration, seconds,
+	// nanoseconds, and the default.
 	delay := pick[any](u.rng, "15s", 15, 15e9, "")
 	holder := u.externalSession(object{"LockDelay": delay})
 	u.put("catalog/register", object{"Node": node, "SkipNodeUpdate": true, "Service": object{"Service": node},

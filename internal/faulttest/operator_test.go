@@ -64,6 +64,7 @@ func (o *operator) launchWorkloads(u *user, done chan struct{}) {
 			case <-done:
 				return
 			default:
+				// The maximum pause is 300ms in the first round and 4s in later rounds.
 				u.sleep(randomDuration(u.rng, 0, min(time.Duration(round)*4*time.Second+300*time.Millisecond, 4*time.Second)))
 			}
 		}
@@ -156,6 +157,8 @@ func (o *operator) runEpisode(e episode) {
 		for _, fn := range fns {
 			o.launch(func(u *user) { fn(u.inDC(dc)) })
 		}
+		// Wait briefly, so that the workloads' first requests are in flight when the
+		// fault is injected.
 		o.sleep(randomDuration(o.rng, 0, 3*time.Millisecond+8*o.LANDelay))
 		o.logAction("%s in %s:", f.name, dc.name)
 		f.inject(inc)
@@ -226,6 +229,7 @@ func (o *operator) awaitHealth() {
 		})
 		for _, n := range dc.nodes {
 			await(func() {
+				// Status 1 means alive.
 				u.viaAgent(n).do("GET", "agent/members", nil).wantField("*.Status", repeatWord("1", len(dc.nodes)))
 			})
 		}
@@ -305,6 +309,8 @@ func (in *incident) expectAvailable(affected *node) {
 
 // expectStaleReads checks that a server without a leader still serves stale reads.
 func (in *incident) expectStaleReads(n *node) {
+	// With down_policy deny, or in a secondary datacenter, the server may be unable to
+	// resolve the token.
 	if !in.onlyFault || !n.server || in.DownPolicy == "deny" || in.hasACLs() && in.dc != in.dcs[0] {
 		return
 	}

@@ -192,6 +192,8 @@ func (u *user) expectDenied(op operation, expand func(string) string) {
 		downgrade := strings.NewReplacer(":write", ":read", ":list", ":read", ":read", ":deny")
 		rules += aclRule(downgrade.Replace(permission))
 	}
+	// Grant write access to everything else, so that only the missing permission can
+	// cause the denial.
 	for _, resource := range []string{"key_prefix", "node_prefix", "service_prefix", "session_prefix", "query_prefix", "agent_prefix", "event_prefix", "operator", "keyring", "acl"} {
 		if !strings.Contains(rules, resource+" =") {
 			rules += aclRule(resource + "::write")

@@ -138,7 +138,7 @@ func restoreBackup(in *incident) {
 		in.put(key+"/added", "")
 		index := in.get(key).index()
 		holder := in.externalSession(object{})
-		locks := []string{key + "-leader", key + "-new-lock"} // the backup has only the first
+		locks := []string{key + "-leader", key + "-new-lock"} // only the first key exists in the backup
 		for _, lock := range locks {
 			in.put(lock+"?acquire="+holder, "holder").wantBody("true")
 		}

@@ -101,7 +101,7 @@ func recoverLaggard(in *incident) {
 	servers[1].start()
 	servers[0].start()
 	in.sleep(20 * time.Second)
-	if len(servers) > 3 { // in a three-server cluster, these two would be a majority
+	if len(servers) > 3 { // with only three servers, these two would form a majority and elect a leader
 		if r := in.viaAgent(servers[0]).send("GET", "status/leader", nil); r.body != `""`+"\n" && r.body != `""` {
 			in.asserting(durable).failf("%v; want no leader because %s has a newer log", r, servers[1])
 		}

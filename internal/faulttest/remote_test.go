@@ -36,6 +36,7 @@ func (in *incident) expectKeyUseRejected(old, next string) {
 			in.retry(func() { in.inDC(dc).get("operator/keyring?local-only").wantField("*.PrimaryKeys.@", old) })
 		}
 	}
+	// There is one LAN pool per datacenter, plus the WAN pool.
 	in.retry(func() { in.get("operator/keyring").wantField("#", len(in.dcs)+1) })
 	if in.hasACLs() {
 		primary, secret := in.inDC(in.dcs[0]), in.random.UUID()

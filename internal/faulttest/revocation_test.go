@@ -76,7 +76,8 @@ func (in *incident) replaceKey(next string) {
 	in.gossipKey = next
 }
 
-// awaitFailure waits until all running agents that share a pool with n list it as failed.
+// awaitFailure waits until all running agents that share a pool with n list it as
+// failed (member status 4).
 func (in *incident) awaitFailure(n *node) {
 	for _, other := range running(in.nodes) {
 		in.within(recoveryTimeout, func() {
@@ -156,6 +157,7 @@ func removeKeyInUse(in *incident) {
 	in.viaAgent(n).put("kv/a", "")
 	in.partition([]*node{n}, without(in.nodes, n), 8301)
 	in.user = in.viaAgent(in.leader)
+	// Status 4 means failed.
 	in.within(recoveryTimeout, func() { in.get("agent/members?filter=Name=="+n.name).wantField("*.Status", 4) })
 	in.put("agent/force-leave/"+n.name, nil)
 	in.replaceKey(in.newGossipKey())
@@ -323,6 +325,8 @@ func deleteTokenAfterOutage(in *incident) {
 	holder := in.viaAgent(n).withToken(secret)
 	in.retry(func() { holder.get(tokenProbes[agentProbe].path).wantOK() })
 	heal := in.partition([]*node{n}, in.dc.servers, 8300)
+	// Look up an unknown token during the partition, so that the agent's most recent
+	// lookup fails.
 	in.viaAgent(n).withToken(in.random.UUID()).probeToken(agentProbe)
 	heal()
 	in.retry(func() { primary.delete("acl/token/" + accessorOf(secret)) })

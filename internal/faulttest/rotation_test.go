@@ -110,6 +110,8 @@ func startUnauthorizedAgent(in *incident) {
 			delete(n.config["tls"].(object)["https"].(object), "verify_outgoing")
 			return
 		}
+		// Issue the guest's certificate from a new CA that the other agents do not
+		// trust.
 		trusted := in.cas
 		in.addCA()
 		n.installCertificates()

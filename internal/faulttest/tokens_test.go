@@ -42,6 +42,8 @@ func (u *user) probeToken(probe int) (*response, bool) {
 func (u *user) expectRevoked(revokedAt time.Time) {
 	for probe := range tokenProbes {
 		r, accepted := u.probeToken(probe)
+		// Probe 0 is checked by the primary's leader, which must reject the token as
+		// soon as it is revoked.
 		immediate := probe == 0 && u.dc == u.dcs[0]
 		overdue := r.sent.Sub(revokedAt) > tokenTTL+revocationGracePeriod
 		limitApplies := u.DownPolicy == "deny" || u.isStableSince(r.sent.Add(-tokenTTL-revocationGracePeriod))
@@ -267,6 +269,7 @@ func login(u *user) {
 	u = u.inDC(u.dcs[0]).withLocalAgents().asserting(authorized)
 	name, seed := u.uniqueName("method"), u.random.Seed()
 	key, b64 := ed25519.NewKeyFromSeed(seed[:]), base64.RawURLEncoding.EncodeToString
+	// The last 32 bytes of an Ed25519 private key are the public key.
 	jwks := must(json.Marshal(object{"keys": []object{{"kty": "OKP", "crv": "Ed25519", "x": b64(key[32:])}}}))
 	method := func(issuer string) object {
 		return object{"Name": name, "Type": "jwt", "MaxTokenTTL": "1h", "Config": object{

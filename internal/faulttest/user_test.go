@@ -18,7 +18,7 @@ import (
 type workload struct {
 	fn       func(*user)
 	requires func(layout) bool // nil if the workload applies to every layout
-	slow     bool              // takes more than a minute
+	slow     bool              // runs long, so it starts only in the first round
 }
 
 // A user runs a workload. A failed assertion panics with a violation, and a workload
@@ -53,6 +53,7 @@ func (c *cluster) newUser(id int) *user {
 	rng := rand.New(rand.NewPCG(c.seed, uint64(id)))
 	u := &user{
 		cluster: c, workloadState: &workloadState{id: id}, rng: rng, invariant: documented,
+		// With two datacenters, the user targets the second one a third of the time.
 		dc: c.dcs[rng.IntN(3)/2%len(c.dcs)], maxThinkTime: pick(rng, 0, 0, 100*time.Millisecond, 600*time.Millisecond),
 	}
 	if c.hasACLs() {
@@ -165,6 +166,7 @@ func (u *user) failf(format string, args ...any) {
 func (u *user) tracef(format string, args ...any) {
 	u.traceMu.Lock()
 	defer u.traceMu.Unlock()
+	// Keep only the last 16 requests.
 	u.trace = append(u.trace[max(0, len(u.trace)-15):], u.formatLine(format, args...))
 }
 

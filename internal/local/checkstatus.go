@@ -86,6 +86,7 @@ func (s *State) setStatus(now time.Duration, c *check, status, output string) {
 	case s.cfg.OutputDelay == 0 || firstResult:
 		c.markDirty()
 	case c.timers.flush == never:
+		// Flush after a random delay of 0.5 to 1.5 times OutputDelay.
 		c.timers.flush = now + s.cfg.OutputDelay/2 + s.randomUpTo(s.cfg.OutputDelay)
 	}
 	s.indexCheck(c)

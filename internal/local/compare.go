@@ -42,6 +42,8 @@ func (s *State) FetchDone(now time.Duration, id CallID, v View, err error) {
 	s.compareServices(v.Services)
 	s.compareChecks(v.Checks)
 	interval := s.cfg.SyncInterval * time.Duration(s.sync.intervalScale)
+	// Schedule the next full sync after 0.5 to 1.5 intervals, unless one was requested
+	// sooner.
 	s.sync.nextFullSync = min(now+interval/2+s.randomUpTo(interval), s.sync.requestedSyncAt)
 	if s.sync.lateWriteUntil > now {
 		traceResyncAfterFailure.Hit()

@@ -95,6 +95,7 @@ func (s *State) indexService(svc *service) {
 func (s *State) indexNode() { s.indexes.setSynced(radix.Key("", ""), s.node.synced) }
 
 func (x *indexes) setSynced(key string, synced bool) {
+	// Return early if the index already agrees with synced.
 	if _, inUnsynced := x.unsynced.Get(key, nil); inUnsynced != synced {
 		return
 	}
@@ -230,6 +231,8 @@ func (h timerHeap) dueBy(now time.Duration) (due []*check) {
 		stack = stack[:len(stack)-1]
 		if i < len(h) && h[i].indexPosition.deadline <= now {
 			due = append(due, h[i])
+			// A heap node is due no earlier than its parent, so visit only the children
+			// of due nodes.
 			stack = append(stack, 2*i+1, 2*i+2)
 		}
 	}

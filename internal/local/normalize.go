@@ -75,6 +75,7 @@ func IPFamily(ip netip.Addr) string {
 // "wan", if there is one.
 func withFamilyTags(s *catalog.Service) map[string]catalog.ServiceAddress {
 	ip, err := netip.ParseAddr(s.Address)
+	// The +2 leaves room for the lan and wan tags that are added below.
 	if err != nil || len(s.TaggedAddresses)+2 > catalog.MaxMeta {
 		return s.TaggedAddresses
 	}
@@ -144,6 +145,7 @@ func validateService(s *catalog.Service) error {
 // validateForCatalog returns an error if the catalog would always reject r. Detecting
 // this locally avoids retrying a write that can never succeed.
 func validateForCatalog(r catalog.Registration) error {
+	// Fill in placeholders for the required fields that a definition lacks.
 	r.Node.Node = "any"
 	for i := range r.Checks {
 		r.Checks[i].Node, r.Checks[i].Status = "any", catalog.Critical
@@ -287,6 +289,7 @@ func IsDNSLabel(name string) bool {
 		return false
 	}
 	for _, c := range []byte(name) {
+		// c|0x20 converts an ASCII letter to lower case.
 		letter := 'a' <= c|0x20 && c|0x20 <= 'z'
 		if !letter && (c < '0' || c > '9') && c != '-' {
 			return false

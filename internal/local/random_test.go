@@ -161,6 +161,8 @@ func TestIdleAgentMakesNoWrites(t *testing.T) {
 			}
 		}
 	}
+	// Allow 3 calls at startup and a full sync every 30 s, the shortest jittered
+	// interval.
 	if id := h.state.sync.lastID; writes > 0 || id > 3+2*60 {
 		t.Errorf("%d writes and %d calls in an hour, want no writes and at most 123 calls", writes, id)
 	}

@@ -49,11 +49,11 @@ func (s *State) RestoreReports(now time.Duration, list []Report) {
 			continue
 		}
 		s.setStatus(now, c, r.Status, r.Output)
-		c.hasInitialStatus, c.results.hasResult = r.Initial, !r.Initial // the catalog may have a report that was lost locally in a crash
+		c.hasInitialStatus, c.results.hasResult = r.Initial, !r.Initial // an initial status is not a result, so adoptStatuses can recover a report lost in a crash
 		c.timers.expire = never
 		if !r.Expired {
-			// Tick would treat a past deadline as a sign that the agent was paused, and
-			// would grant another TTL.
+			// Clamp the deadline to now. Tick would treat a past deadline as a sign
+			// that the agent was paused, and would grant another TTL.
 			c.timers.expire = now + min(max(r.Left, 0), c.def.Probe.TTL)
 		}
 		s.indexCheck(c)

@@ -11,7 +11,7 @@ import (
 )
 
 // TestScripts runs an agent against a catalog in virtual time. Each command prints the
-// agent's resulting actions with timestamps. The verbs are:
+// agent's resulting actions with timestamps. The main verbs are:
 //
 //	start [delay=D most=N discard=yes]   start or restart the agent with no definitions
 //	service ID [port= tags= override= from=]   add a service; the input is its checks, as in "check"
@@ -212,8 +212,8 @@ func reload(h *harness, c script.Command) error {
 }
 
 // writeCatalog implements the plant verb, which writes to the catalog directly,
-// bypassing the agent. It accepts "service ID port= tags=", "check ID status= service="
-// and "node id=".
+// bypassing the agent. It accepts "service ID port= tags=", "check ID status=
+// service=", "node id=" and "no-service ID", which removes a service.
 func writeCatalog(h *harness, c script.Command) error {
 	if h.catalog.node == nil {
 		h.catalog.node = &h.state.cfg.Node

@@ -340,6 +340,8 @@ func (s *State) putCheck(now time.Duration, def Check) {
 	default:
 		c.timers.expire = now + def.Probe.TTL
 	}
+	// A TTL check that is not critical has its initial status if it is new or still had
+	// it.
 	s.setInitial(c, def.Probe.Kind == KindTTL && c.status != catalog.Critical && (!exists || c.hasInitialStatus))
 	if !unchanged {
 		s.setDefinition(now, c, def, exists)
@@ -362,6 +364,8 @@ func (s *State) setDefinition(now time.Duration, c *check, def Check, exists boo
 	if def.Probe.Kind.RunsPeriodically() && !sameProbe {
 		s.out.Start, c.startPending = append(s.out.Start, def), true
 	}
+	// A brand-new check has generation 1 here, and the catalog cannot list it
+	// elsewhere.
 	c.moved = c.moved || c.gen > 1 && c.def.ServiceID != def.ServiceID
 	s.invalidateAliases(c) // for the aliases of its old service
 	c.def = def

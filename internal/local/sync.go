@@ -157,7 +157,8 @@ func (s *State) nextWrites() (calls []Call) {
 	return calls
 }
 
-// afterGroup returns an index key that sorts after all keys of the group.
+// afterGroup returns an index key that sorts after all keys of the group, because
+// "\x01" is the byte after radix.Separator.
 func afterGroup(group string) string { return group + "\x01" }
 
 // hasPending reports whether a call for the group is in flight.
@@ -184,8 +185,9 @@ func (s *State) startCall(c Call, pending pendingCall) Call {
 	return c
 }
 
-// purgeRemoved deletes the records of removed items without a write. It is used when
-// the catalog has no entries for this node.
+// purgeRemoved deletes the records of removed items without a write. It is used while
+// another node holds this node's name, so that the catalog's entries are not ours to
+// remove.
 func (s *State) purgeRemoved() {
 	for key := range s.indexes.unsynced.All("", nil) { // removed items are always unsynced
 		service, id, _ := strings.Cut(key, radix.Separator)
@@ -233,6 +235,7 @@ func (s *State) buildCall(group string) (Call, pendingCall) {
 			break
 		}
 		c := s.checks[id]
+		// This call carries the current output, so cancel any delayed flush.
 		c.timers.flush = never
 		s.indexCheck(c)
 		pending.checkGens[id] = c.gen

@@ -18,6 +18,8 @@ import (
 func (d Service) Placeholder(reason string) Service {
 	id := cmp.Or(d.Spec.ID, d.Spec.Service)
 	d.Checks = []Check{Check{ID: "service:" + id + ":unusable", Source: d.Source}.Placeholder(reason)}
+	// Keep as much of the definition as is valid: all of it, its ID and name, or only
+	// its ID.
 	for _, d.Spec = range []catalog.Service{d.Spec, {ID: id, Service: d.Spec.Service}, {Service: id}} {
 		if valid, _, err := d.Normalized(); err == nil {
 			return valid

@@ -78,6 +78,7 @@ func (ci *ClusterIdentity) isOwnLiveServer(s gossipServer) bool {
 }
 
 // largestCluster returns the cluster with the most live servers, or 0 if there is none.
+// Ties go to the lowest cluster ID.
 func largestCluster(servers []gossipServer) raft.ClusterID {
 	counts := map[raft.ClusterID]int{}
 	var best raft.ClusterID
@@ -101,7 +102,9 @@ func (ci *ClusterIdentity) allServersGone(servers []gossipServer) bool {
 	})
 }
 
-// provesGone reports whether the gossip entry s shows that old is permanently gone.
+// provesGone reports whether the gossip entry s shows that old is permanently gone: old
+// has left the pool or now advertises an identity that ci does not accept, or another
+// live server has taken its name or address.
 func (ci *ClusterIdentity) provesGone(old KnownServer, s gossipServer) bool {
 	if s.ID == old.ID {
 		return s.State.Gone() || s.isLive() && s.HasClusterTag && !ci.Accepts(s.Identity)

@@ -50,7 +50,8 @@ type Agent struct {
 	HasClusterTag bool
 }
 
-// ParseAgent parses a member's tags. A missing or malformed tag yields a zero value.
+// ParseAgent parses a member's tags. A missing or malformed tag yields a zero value,
+// except that Level defaults to state.FirstLevel.
 func ParseAgent(m swim.Member) Agent {
 	a := Agent{
 		Server:     m.Tags[TagRole] == RoleServer,

@@ -74,6 +74,7 @@ func (s *Server) reconcileVoters(now time.Duration) {
 	if description == "" {
 		return
 	}
+	// Check again at the next call, because further changes may be needed.
 	d.serversChanged = true
 	if _, _, err := s.changeConfig(now, next, d.pendingSince); err != nil {
 		return // too few servers are responsive, or another change is in progress
@@ -113,9 +114,9 @@ func (s *Server) nextConfigFromHealth(now time.Duration) (raft.Configuration, st
 
 // promotable reports whether a server is a learner that can be promoted to voter. It
 // must have been healthy for the stabilization time, so that an unstable machine never
-// becomes part of a quorum. With fewer than three voters it only has to be healthy:
-// such a cluster tolerates no failure, and waiting would leave it vulnerable for
-// longer.
+// becomes part of a quorum. With fewer than three voters the learner only has to be
+// healthy now: such a cluster tolerates no failure, and waiting would leave it
+// vulnerable for longer.
 func (s *Server) promotable(h Health, sh ServerHealth) bool {
 	wait := s.machine.View.AutopilotConfig().ServerStabilizationTime
 	if h.numVoters() < 3 {

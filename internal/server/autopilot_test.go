@@ -83,6 +83,7 @@ func TestDeadServerIsRemovedOnceReplaced(t *testing.T) {
 		t.Errorf("configuration = %v, want 3 voters", c)
 	}
 	// If the dead server returns, it is added again.
+	// The digit in an ID such as "id-3" is the node's index plus one.
 	i := int(dead.cfg.ID[3] - '1')
 	restarted := g.start(i, nil, dead.log)
 	restarted.Join(g.now, g.nodes[3].cfg.Gossip.Addr)
@@ -97,6 +98,7 @@ func TestConfigurationTracksAddressChange(t *testing.T) {
 	f := g.follower()
 	f.up = false
 	g.advance(time.Second)
+	// The digit in an ID such as "id-3" is the node's index plus one.
 	i := int(f.cfg.ID[3] - '1')
 	newAddr := netip.MustParseAddrPort("10.0.9.9:8300")
 	restarted := g.start(i, func(_ int, c *Config) {
@@ -335,6 +337,7 @@ func TestServerThatLostItsLogIsUnhealthyUntilCaughtUp(t *testing.T) {
 	g := newGroup(t, 3, withExpect(3))
 	l, f := g.leader(), g.follower()
 	g.put(l, "a", "x")
+	// The digit in an ID such as "id-3" is the node's index plus one.
 	i := int(f.cfg.ID[3] - '1')
 	restartEmpty := func(diskHangs bool) *node {
 		g.nodes[i].up = false

@@ -20,9 +20,9 @@ type barriers struct {
 	nextID raft.ReadID
 }
 
-// renewalMode is the read mode of session renewals. Stale reads need no rounds, so
-// renewals use their slot in barriers.queues. A renewal needs the same guarantee as a
-// consistent read, but is less urgent. Renewal rounds start at least
+// renewalMode is the read mode of session renewals. Stale reads have no rounds of their
+// own, so their slot in barriers.queues is free for renewals. A renewal needs the same
+// guarantee as a consistent read, but is less urgent. Renewal rounds start at least
 // renewalRoundInterval apart, so that any number of renewals costs no more than
 // heartbeats do.
 const (
@@ -144,6 +144,8 @@ func (s *Server) releaseReads(now time.Duration) {
 			readWaitsForApply.Hit()
 			return false
 		}
+		// The View now has every write committed before the round started. If the
+		// View's age was unknown, measure it from that time.
 		s.freshness.currentAt.CompareAndSwap(never, int64(rd.started))
 		for _, p := range rd.readers {
 			if p.renewal != nil {
@@ -189,6 +191,7 @@ func (s *Server) expireReads(now time.Duration) {
 // term, so it confirms no reads but remains the leader.
 func (b *barriers) nextExpiry() (at time.Duration, ok bool) {
 	consider := func(list []pendingRead) {
+		// Each list is in order of arrival, so its first read expires first.
 		if len(list) > 0 && (!ok || list[0].deadline < at) {
 			at, ok = list[0].deadline, true
 		}

@@ -42,12 +42,13 @@ func (s *Server) newBootstrap() bootstrap {
 		onHold:         s.cfg.HoldBootstrap,
 		membersChanged: true,
 		advertised:     s.identity(),
-		cluster:        raft.ClusterID(s.cfg.Rand.Uint64() | 1),
+		// Setting the low bit avoids 0, which means no cluster.
+		cluster: raft.ClusterID(s.cfg.Rand.Uint64() | 1),
 	}
 }
 
-// ReleaseBootstrap allows this server to bootstrap alone. The driver calls it once it
-// is sure that no other server already belongs to a cluster.
+// ReleaseBootstrap allows this server to bootstrap alone. The driver calls it once the
+// driver is sure that no other server already belongs to a cluster.
 func (s *Server) ReleaseBootstrap(time.Duration) { s.boot.onHold, s.boot.membersChanged = false, true }
 
 // runBootstrap bootstraps the cluster once the conditions for that are met.

@@ -50,6 +50,8 @@ type restoreProgress struct {
 // through the log, so that all replicas discard the restore at the same index.
 func (s *Server) abortIdleRestore(now time.Duration) {
 	progress, u, b := &s.duties.restore, s.machine.View.Upload, s.machine.View.Backup
+	// A complete backup (one with a checksum) is not idle while this server is still
+	// loading it.
 	isLoading := b != nil && b.Checksum != nil && s.machine.LoadedBackup.Backup != b
 	if u == nil && b == nil || u != progress.upload || b != progress.backup || isLoading {
 		*progress = restoreProgress{upload: u, backup: b, since: now}

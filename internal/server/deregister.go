@@ -72,7 +72,8 @@ func (s *Server) proposeRewritten(now time.Duration, kind state.CommandKind, cmd
 
 // rewriteCommand returns the commands to propose in place of a client's command.
 // Deregistering a node that has a timed session only marks the node for deferred
-// deregistration. Registering a marked node again clears the mark.
+// deregistration. Registering a marked node again clears the mark, unless the node is a
+// gossip member, whose serfHealth check is left to reconciliation.
 func (s *Server) rewriteCommand(kind state.CommandKind, cmd []byte) [][]byte {
 	keys := s.machine.View.KV
 	if kind != state.KindCatalog || !keys.HasSessions() {
@@ -108,6 +109,7 @@ func (s *Server) checkTxnDeletions(kind state.CommandKind, payload []byte) (errs
 				errs = append(errs, state.OpError{Op: i, What: err.Error()})
 			}
 		}
+		// Skip everything but the deletion of a whole node.
 		if op.Row == nil || op.Verb != state.VerbDelete && op.Verb != state.VerbDeleteCAS || op.Row.Service != nil || len(op.Row.Checks) > 0 {
 			continue
 		}

@@ -62,6 +62,7 @@ func (s *Server) checkIsolation(now time.Duration) {
 	silent := responsive > 0 && now-i.lastPacketAt > maxSilentPeriods*s.cfg.Gossip.ProbeInterval
 	switch isolated := silent || 2*notAlive > responsive; {
 	case isolated && i.since == 0:
+		// max avoids 0, which means not isolated.
 		i.since = max(now, 1)
 	case !isolated && i.since > 0:
 		if now-i.since >= isolationTimeout {

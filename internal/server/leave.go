@@ -110,7 +110,8 @@ func (s *Server) isAlone() bool {
 }
 
 // handleLeaveResponse processes the response to l.command and reports whether this
-// server has been removed. If it has not, l.target determines the next command.
+// server may leave, because it has been removed or is the only server. Otherwise
+// l.target determines the next command.
 func (s *Server) handleLeaveResponse(now time.Duration, l *leaveState) bool {
 	target, resp := l.target, l.response
 	l.command, l.target = nil, ""

@@ -13,6 +13,8 @@ import (
 // the other servers.
 func newLoadingGroup(t *testing.T) (g *serverGroup, leader, loader *node) {
 	g = newGroup(t, 3, func(_ int, c *Config) {
+		// With -1, snapshots are not delayed, and the log retains no entries that they
+		// cover.
 		c.Expect, c.SnapshotEntries, c.SnapshotInterval, c.Raft.KeepEntries, c.Raft.CatchUpBytes = 3, 50, -1, -1, -1
 	})
 	loader = g.follower()

@@ -119,6 +119,7 @@ func (s *Server) memberChanged(e swim.Event) {
 	d.dirty[e.Member.Name] = true
 	s.recordReaped(e)
 	s.membersChanged = true
+	// Recompute gossipEpoch only if it is, or may become, later than the log's epoch.
 	if max(roster.ParseAgent(e.Member).Epoch, s.gossipEpoch) > s.raft.Epoch() {
 		s.updateGossipEpoch()
 	}

@@ -36,10 +36,10 @@ func (s *Server) changeConfig(now time.Duration, next raft.Configuration, since 
 var errNoQuorum = errors.New("no quorum")
 
 // checkQuorum returns nil if the cluster would still have a quorum under the
-// configuration next. A quorum of the voters in next must have responded to this leader
-// after since, the time when the change was first requested. A leader uses a
-// configuration as soon as it appends it to its log (thesis 4.1), so a bad change
-// cannot be undone:
+// configuration next. Unless the voters stay the same, a quorum of the voters in next
+// must have responded to this leader after since, the time when the change was first
+// requested. A leader uses a configuration as soon as it appends it to its log (thesis
+// 4.1), so a bad change cannot be undone:
 //
 //	voters A B C, C has failed, B leaves
 //	A appends {A C}, needs C from then on, and steps down

@@ -96,6 +96,7 @@ func TestDepartedVoterStaysWhileQuorumNeedsIt(t *testing.T) {
 // restart restarts a node from its disk contents and rejoins it to the group.
 func (g *serverGroup) restart(n *node, configure ...func(*Config)) *node {
 	g.t.Helper()
+	// The digit in an ID such as "id-3" is the node's index plus one.
 	i := int(n.cfg.ID[3] - '1')
 	n.up = false
 	restarted := g.start(i, func(_ int, c *Config) {

@@ -66,6 +66,8 @@ func FuzzDecodePeer(f *testing.F) {
 
 func TestLeaderRejectsUnsupportedCommands(t *testing.T) {
 	g := newGroup(t, 1, withExpect(1))
+	// A command starts with its level and kind. These have an unsupported level, an
+	// unknown kind, and an unknown operation.
 	for _, cmd := range [][]byte{{byte(state.NewestLevel) + 1, 1, 0}, {1, 99, 0}, {1, 1, 1, 99}} {
 		before := g.leader().View().Index
 		resp := g.request(g.leader(), cmd)

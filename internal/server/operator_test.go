@@ -210,6 +210,7 @@ func TestRemovedServerRejoinsAfterRestart(t *testing.T) {
 	}
 	f.up = false
 	g.advance(20 * time.Second)
+	// The digit in an ID such as "id-3" is the node's index plus one.
 	i := int(f.cfg.ID[3] - '1')
 	restarted := g.start(i, nil, f.log)
 	restarted.Join(g.now, g.nodes[(i+1)%3].cfg.Gossip.Addr)

@@ -133,6 +133,8 @@ func TestTombstonesAreReapedAcrossLeaderChanges(t *testing.T) {
 
 func TestSnapshotLimitsLogSize(t *testing.T) {
 	snapshotOften := func(_ int, c *Config) {
+		// With -1, snapshots are not delayed, and no extra entries are retained for
+		// lagging followers.
 		c.Expect, c.SnapshotEntries, c.SnapshotInterval, c.Raft.KeepEntries, c.Raft.CatchUpBytes = 3, 50, -1, 10, -1
 	}
 	g := newGroup(t, 3, snapshotOften)
@@ -169,6 +171,8 @@ func TestSnapshotLimitsLogSize(t *testing.T) {
 // A snapshot does not record the outcome of the entries that it covers.
 func TestWriteCoveredBySnapshotHasUnknownOutcome(t *testing.T) {
 	g := newGroup(t, 3, func(_ int, c *Config) {
+		// With -1, snapshots are not delayed, and the log retains no entries that they
+		// cover.
 		c.Expect, c.SnapshotEntries, c.SnapshotInterval, c.Raft.KeepEntries, c.Raft.CatchUpBytes = 3, 50, -1, -1, -1
 	})
 	old := g.leader()

@@ -105,6 +105,8 @@ const (
 // and elect a leader.
 func (s *Server) startupElectionWait() time.Duration { return 4 * s.electionTimeout() }
 
+// startRecovery starts the wait for discovery (see Config.DiscoveryTimeout), and the
+// recovery if one was requested.
 func (s *Server) startRecovery(now time.Duration) {
 	if s.inCluster() && s.cfg.DiscoveryTimeout > 0 {
 		s.discoveryDeadline = now + s.cfg.DiscoveryTimeout
@@ -142,7 +144,7 @@ func (s *Server) receiveReport(now time.Duration, from raft.NodeID, report *Repo
 func (s *Server) runRecovery(now time.Duration) {
 	r := s.recovery
 	if r != nil && r.applied && raft.Term(s.machine.View.Term).Epoch() == s.raft.Epoch() {
-		s.endRecovery(RecoveryApplied) // until now, a crash would have required repeating the request
+		s.endRecovery(RecoveryApplied) // the recovery is committed; a crash before this point would have lost it
 	}
 	if s.recovery == nil || now < r.nextSurvey {
 		return

@@ -36,6 +36,7 @@ const snapshotRetryInterval = 10 * time.Second
 func (s *Server) snapshotDue(now time.Duration) bool {
 	sn, c := &s.snapshots, &s.cfg
 	if sn.nextAt == 0 && s.machine.View.Index >= sn.lastIndex+c.SnapshotEntries {
+		// max avoids 0, which means that no snapshot is scheduled.
 		sn.nextAt = max(now, 1)
 		if c.SnapshotInterval > 0 {
 			sn.nextAt += c.SnapshotInterval/2 + time.Duration(c.Rand.Int64N(int64(c.SnapshotInterval)))

@@ -135,6 +135,7 @@ func (s *Server) updateViewAge(now time.Duration) {
 		f.currentAt.Store(never)
 	case f.currentAt.Load() != never:
 		f.diskIndex = 0
+		// Clear resumed once the age no longer comes from the state on disk.
 		f.resumed.CompareAndSwap(true, f.currentAt.Load() == int64(f.diskCurrentAt))
 	case f.diskIndex > 0 && f.resumeAt == 0 && s.raft.Leader() == "" && s.machine.View.Index >= uint64(f.diskIndex):
 		f.resumed.Store(true)

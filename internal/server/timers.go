@@ -21,14 +21,14 @@ import (
 //	                                                   1.5 TTL later: destroys the session
 //
 // A renewal guarantees that the session lasts for one more TTL. A leader can give that
-// guarantee only if it was still the leader when the request arrived, because any later
-// leader then starts its timer later. A lease would also prove leadership, but leases
-// depend on the clock, which may stop while a machine is suspended. That risk is
-// acceptable if it causes one stale read, but not if it gives a lock two holders. A
-// renewal therefore waits for a round of heartbeats, like a consistent read, and many
-// renewals share one round (see renewalRoundInterval). Once the leader has proposed a
-// session's expiry, it no longer renews the session, because the entry may still be
-// applied.
+// guarantee only if it was still the leader when the request arrived, because every
+// later leader then restarts the TTL after that moment. A lease would also prove
+// leadership, but leases depend on the clock, which may stop while a machine is
+// suspended. That risk is acceptable if it causes one stale read, but not if it gives a
+// lock two holders. A renewal therefore waits for a round of heartbeats, like a
+// consistent read, and many renewals share one round (see renewalRoundInterval). Once
+// the leader has proposed a session's expiry, it no longer renews the session, because
+// the entry may still be applied.
 //
 // A session expires 1.5 TTLs after its last renewal. Consul guarantees a time between
 // one and two TTLs, and the midpoint leaves an equal margin on both sides. The first

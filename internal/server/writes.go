@@ -144,6 +144,8 @@ func (s *Server) propose(now time.Duration, w *write) {
 		s.reject(w, "%v", err)
 		return
 	}
+	// Waiting here would hold up every later entry. Return a result that is not OK
+	// instead, so that the restore can be tried again.
 	if s.mustWaitForBackup(kind, payload) {
 		s.finish(w, state.Result{}, nil)
 		return

@@ -112,6 +112,7 @@ func (b *Backup) apply(index uint64, c restoreCommand) (*Backup, error) {
 	if c.op == backupAbort {
 		return nil, nil
 	}
+	// c.number is the offset of a chunk, or the total size if c completes the backup.
 	if c.number != b.Size || b.Checksum != nil {
 		return b, fmt.Errorf("restore: received data for offset %d, but have %d bytes; start the restore again", c.number, b.Size)
 	}
@@ -263,7 +264,7 @@ func (b *batch) restoreNodes(index uint64, saved *catalog.State) error {
 }
 
 // isExternal reports whether a node has no agent. The leader maintains a serfHealth
-// check for every node that has one.
+// check for every node that has an agent.
 func isExternal(s *catalog.State, n *catalog.Node) bool {
 	return s.Check(n.Node, catalog.SerfHealth) == nil
 }

@@ -130,6 +130,7 @@ func TestRestorePreservesAgentNodes(t *testing.T) {
 func TestInvalidBackupChangesNothing(t *testing.T) {
 	state := saveState(t, mustApply(t, NewMachine().View, KVCommand(kv.Command{Op: kv.OpSet, Key: "a", Value: []byte("then")})))
 	good := backupCommands(7, state, 20)
+	// The last two commands are "complete" and "restore"; the others are chunks.
 	last := len(good) - 1
 	concat := func(list [][]byte, more ...[]byte) [][]byte { return append(slices.Clone(list), more...) }
 	for name, test := range map[string]struct {

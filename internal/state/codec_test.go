@@ -67,8 +67,8 @@ func versionAt(t *testing.T, state []byte, magic string) *byte {
 	return &state[i+len(magic)]
 }
 
-// Servers that understand the saved state restore it, so this one must stop rather than
-// continue with its old state.
+// Newer servers that understand the saved state restore it, so an older server must
+// stop rather than continue with its old state.
 func TestRestoringNewerStateStopsServer(t *testing.T) {
 	for _, magic := range []string{viewMagic, "kv", "catalog"} {
 		state := saveState(t, NewMachine().View)

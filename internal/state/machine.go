@@ -146,6 +146,7 @@ func (m *Machine) Apply(entries []Entry) (results []Result, notify func(), err e
 		Index: index, IndexOffset: b.indexOffset, Term: term, Level: b.level, KV: b.kvState, Catalog: b.catalogState, Autopilot: b.autopilot,
 		ACL: b.acl, Upload: b.upload, Backup: b.backup,
 	}
+	// Drop the loaded state once its backup has been restored, aborted or replaced.
 	if b.backup != m.LoadedBackup.Backup {
 		m.LoadedBackup = LoadedBackup{}
 	}
@@ -162,6 +163,7 @@ func (b *batch) apply(index uint64, cmd []byte) (ok bool, data []byte, err error
 	if err != nil {
 		return false, nil, err
 	}
+	// View.Level stays 0 as long as all commands are at FirstLevel.
 	if l := commandLevel(cmd); l > FirstLevel {
 		b.level = max(b.level, l)
 	}
@@ -229,6 +231,7 @@ func (v *View) Apply(cmd []byte) (next *View, res Result, notify func(), err err
 	m := Machine{View: v, Level: NewestLevel}
 	entry := []Entry{{Index: v.Index + 1, Term: v.Term, Command: cmd}}
 	results, _, err := m.Apply(entry)
+	// The command restores a backup that is not loaded yet. Load it and apply again.
 	if err == nil && len(results) == 0 {
 		m.LoadedBackup = LoadedBackup{Backup: v.Backup}
 		m.LoadedBackup.View, m.LoadedBackup.Err = v.Backup.Load(v.Backup.NewReader())
@@ -274,7 +277,7 @@ func (m *Machine) WakeSome() {
 }
 
 // Tidy frees the memory of up to tidyBatchSize deleted entries. Call it only if
-// m.View.KV.Untidy() is true.
+// m.View.KV.NeedsCompaction() is true.
 func (m *Machine) Tidy() {
 	v := *m.View
 	v.KV = v.KV.Compact(tidyBatchSize)

@@ -171,6 +171,8 @@ func (m *backupMerger) mergeNodes() error {
 	shouldRemove := func(n *catalog.Node) bool { return !kept.has(n) }
 	shouldRestore := func(n *catalog.Node) bool { return isExternal(backup, n) && !kept.has(n) }
 	for _, c := range catalogChanges(current, backup, shouldRemove, shouldRestore) {
+		// The backup may come from another datacenter, so give its nodes the target's
+		// name.
 		if n := &c.Registration.Node; n.Datacenter != "" && m.target.Datacenter != "" {
 			n.Datacenter = m.target.Datacenter
 		}

@@ -66,6 +66,7 @@ func (s *stores) applyCatalog(index uint64, c catalog.Command) error {
 // just ended.
 func (s *stores) removeQueriesOfEndedSessions(index uint64) {
 	for _, id := range s.kvTxn().TakeEnded() {
+		// Queries created in the open catalog transaction are not yet in catalogState.
 		if s.catalog != nil || s.catalogState.HasBoundQueries() {
 			s.catalogTxn().EndSession(index, id)
 		}

@@ -72,6 +72,7 @@ func TestRaisedLevelIsSavedInNewerSnapshotVersion(t *testing.T) {
 		if err := SaveView(&buf, v); err != nil {
 			t.Fatal(err)
 		}
+		// The version follows the frame's 4-byte length and the magic string.
 		version := buf.Bytes()[4+len(viewMagic)]
 		if isOldVersion := version <= viewVersion; isOldVersion != (level == 0) {
 			t.Errorf("level %d: saved as unexpected version %d", level, version)

@@ -284,6 +284,7 @@ func TestTransactionInvalidatesDependentSessions(t *testing.T) {
 		if l.stateHash() != before || len(l.StartedTimers) != timers {
 			t.Errorf("%s: the rolled-back transaction changed the state or the timers", name)
 		}
+		// Checking for the empty session verifies that key a is no longer locked.
 		out := l.txn(op, lockOp(VerbCheckSession, "a", ""))
 		if sess, _ := l.View.KV.Session("s1", nil); sess != nil || len(out.Errors) > 0 {
 			t.Errorf("%s: session = %+v, errors = %+v; want neither", name, sess, out.Errors)

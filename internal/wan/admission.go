@@ -30,6 +30,8 @@ func (d *Directory) CheckAdmission(newMembers, members []swim.Member) (err error
 				continue
 			}
 			cause, holder = &NameTakenError{d.localDC, d.localDC, d.Self.Cluster, a.Cluster}, nil
+			// The joining node's pool already has another cluster with our name. Unless
+			// the name is bound to our cluster, record that ours is the rejected one.
 			if i > 0 && dc.Cluster != d.Self.Cluster {
 				d.rejection = &NameTakenError{d.localDC, roster.ParseAgent(newMembers[0]).Datacenter, a.Cluster, d.Self.Cluster}
 			}

@@ -34,6 +34,7 @@ type Server struct {
 func serverOf(m swim.Member) Server { return Server{m.Name, m.Addr, roster.ParseAgent(m).Addr} }
 
 // supersedes reports whether b takes precedence over another binding for the same name.
+// The higher version wins, then the earlier Since, then the lower cluster ID.
 func (b Binding) supersedes(other Binding) bool {
 	return other.Cluster == 0 || cmp.Or(cmp.Compare(other.Version, b.Version), cmp.Compare(b.Since, other.Since), cmp.Compare(b.Cluster, other.Cluster)) < 0
 }
@@ -108,6 +109,7 @@ func (d *Directory) UnboundNames() (names []string) {
 func (d *Directory) Bind(name string, unixMilli int64) {
 	dc := d.getOrAdd(name)
 	var found roster.Identity
+	// Find the cluster that uses the name, preferring live members to failed ones.
 	for _, m := range d.members {
 		if a := roster.ParseAgent(m); dc.hasName(a.Datacenter) && a.Cluster != 0 && !m.State.Gone() && (found.Cluster == 0 || m.State.Live()) {
 			found = a.Identity

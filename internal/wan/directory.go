@@ -50,7 +50,8 @@ type datacenter struct {
 
 func (dc *datacenter) hasName(name string) bool { return strings.EqualFold(dc.Name, name) }
 
-// hasServers reports whether the datacenter has servers.
+// hasServers reports whether the datacenter has servers, counting those that are
+// waiting for the name to be bound.
 func (dc *datacenter) hasServers() bool { return dc.unbound || len(dc.pool.Addrs()) > 0 }
 
 // unknownDistance stands for an unmeasured distance. It is greater than any measured
@@ -146,6 +147,8 @@ func (d *Directory) refreshDatacenter(dc *datacenter, members []swim.Member) {
 	dc.unbound = false
 	for _, m := range members {
 		a := roster.ParseAgent(m)
+		// A first-release server advertises no cluster. It counts as bound unless an
+		// operator has accepted a cluster for the name.
 		bound := dc.Cluster != 0 && a.Cluster == dc.Cluster || !a.HasClusterTag && dc.Version == 0
 		inGossip = inGossip || bound
 		switch {
@@ -157,8 +160,11 @@ func (d *Directory) refreshDatacenter(dc *datacenter, members []swim.Member) {
 			dc.unbound = true
 		}
 	}
+	// Overwrite the stored servers if the bound cluster is in gossip, if it has just
+	// disappeared from gossip (its servers were reaped), or if the name is bound to our
+	// own cluster (the local datacenter was renamed).
 	renamed := dc.Cluster != 0 && dc.Cluster == d.Self.Cluster
-	if inGossip || dc.inGossip || renamed { // a cluster that has disappeared from gossip was reaped
+	if inGossip || dc.inGossip || renamed {
 		slices.SortFunc(servers, func(a, b Server) int { return cmp.Compare(a.Name, b.Name) })
 		dc.setServers(servers)
 	} else {

@@ -162,6 +162,7 @@ func (d *Directory) Message() Message {
 // RecordResponse records that the server at p's address responded with p's identity.
 func (d *Directory) RecordResponse(p Peer) {
 	known := slices.ContainsFunc(d.sightings, func(s sighting) bool { return s.responded && s.Addr == p.Addr })
+	// Drop any previous sighting at this address, so that addSighting can replace it.
 	d.RecordNoResponse(p.Addr)
 	d.newCandidate = d.addSighting(p, true) && !known || d.newCandidate
 }
@@ -184,6 +185,7 @@ func (d *Directory) Receive(m Message) bool {
 		}
 		return false
 	}
+	// Check which cluster the sender has bound to our own datacenter's name.
 	if i := slices.IndexFunc(m.Bindings, func(b Binding) bool { return d.isLocal(b.Name) }); i >= 0 {
 		switch b := m.Bindings[i]; {
 		case b.Cluster == d.Self.Cluster && !fromLocal:

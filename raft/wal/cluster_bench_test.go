@@ -131,6 +131,7 @@ func startCluster(b *testing.B, onCommit func([]raft.Entry)) *node {
 		done.Add(1)
 		go n.run()
 	}
+	// Wake the leader's event loop so that it processes the effects of Bootstrap.
 	leader.enqueue(func(time.Duration) {})
 	b.Cleanup(func() { close(stop); done.Wait() })
 	return leader

@@ -183,6 +183,7 @@ func TestMissingFileIsReported(t *testing.T) {
 			delete(files, name)
 		}
 		_, _, err := reopen(t, files)
+		// An offset of 1<<30 accepts corruption anywhere in the file.
 		checkCorrupt(t, err, c.wantFile, 1<<30)
 		if err == nil || !strings.Contains(err.Error(), c.reason) {
 			t.Errorf("without %s: got %v, want %q", c.missing, err, c.reason)
@@ -253,6 +254,7 @@ func (r *rig) endOffset() int {
 func TestCorruptSnapshotFallsBackToPrevious(t *testing.T) {
 	r := populatedLog(t)
 	files := r.files()
+	// Flip a bit near the end of the snapshot's body.
 	files[latestSnapshot][len(files[latestSnapshot])-20] ^= 1
 	r.disk = diskOf(t, files)
 	w, stored, err := wal.Open(r.disk, wal.Options{SegmentSize: 512})

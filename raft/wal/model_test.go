@@ -287,6 +287,7 @@ func diskOf(t testing.TB, files map[string][]byte) *disk.Disk {
 
 // loseUnsynced simulates a power failure that loses all unsynced data.
 func (r *rig) loseUnsynced() {
+	// The first crash state is the one in which no unsynced change survives.
 	for d := range r.disk.CrashStates() {
 		r.disk = d
 		return

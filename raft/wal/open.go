@@ -84,6 +84,8 @@ func (w *WAL) repair(r *replay, e logEnd, meta raft.SnapshotMeta, temps []string
 			return nil
 		},
 		func() error {
+			// If the current snapshot was corrupt, make the fallback to the previous
+			// one permanent.
 			if p := (position{meta.Index, meta.Term}); p != w.state.snap {
 				return w.setSnapshot(p)
 			}

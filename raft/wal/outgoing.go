@@ -20,7 +20,7 @@ type Outgoing struct {
 type transfer struct {
 	index raft.Index
 	src   *SnapshotReader
-	idle  bool // the last chunk was read, or nothing was read since the last Rest
+	idle  bool // the last chunk was read, or nothing was read since the last CloseIdle
 }
 
 // NewOutgoing returns an Outgoing for the snapshots of w.
@@ -30,7 +30,7 @@ func NewOutgoing(w *WAL) *Outgoing {
 
 // Read returns a chunk of a snapshot and reports whether it is the last. It fails if
 // the snapshot has been replaced by a newer one and its transfer either has not started
-// or was closed by Rest.
+// or was closed by CloseIdle.
 func (o *Outgoing) Read(r raft.SnapshotRead) (b []byte, last bool, err error) {
 	t := o.transfers[r.To]
 	if t == nil || t.index != r.Meta.Index {
@@ -73,10 +73,10 @@ func (o *Outgoing) closeTransfer(to raft.NodeID) {
 	}
 }
 
-// CloseIdle closes idle transfers. A transfer is idle if it is complete, or if it has made
-// no progress since the previous call because the follower is gone or leadership has
-// changed. Call Rest after each new snapshot, because a removed file occupies disk
-// space while it is open.
+// CloseIdle closes idle transfers. A transfer is idle if it is complete, or if it has
+// made no progress since the previous call because the follower is gone or leadership
+// has changed. Call CloseIdle after each new snapshot, because a removed file occupies
+// disk space while it is open.
 func (o *Outgoing) CloseIdle() {
 	for to, t := range o.transfers {
 		if t.idle {

@@ -67,6 +67,7 @@ type snapshotChange struct {
 
 // maxSize returns an upper bound for the size of the encoded change, in bytes.
 func (c change) maxSize() int {
+	// This is a generous allowance for everything except the entries.
 	n := 2*maxIDBytes + 2*binary.MaxVarintLen64
 	for _, e := range c.entries {
 		n += len(e.Data) + 2*binary.MaxVarintLen64 + 1

@@ -222,6 +222,8 @@ func findDurabilityProof(seg []byte, seed checksum, offset int64) (int64, bool) 
 		if seg[o+headerSize-1] != endMark {
 			continue
 		}
+		// The previous record is unknown, so pass 0 as its checksum. A valid header is
+		// accepted regardless.
 		if h, res := parseHeader(seg, seed, 0, o); res.verdict == recordValid && h.durable > offset {
 			return o, true
 		}

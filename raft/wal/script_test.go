@@ -186,6 +186,7 @@ func (s *scriptRunner) resolveName(short string) string {
 // zeros.
 func (s *scriptRunner) cmdDump(c script.Command) error {
 	b := s.files()[s.resolveName(c.Arg(0))]
+	// Round the length up to a whole 16-byte line of the dump.
 	s.printf("%s", strings.TrimSpace(hex.Dump(b[:(usedLen(b)+15)&^15])))
 	return nil
 }

@@ -18,7 +18,7 @@ const (
 	formatVersion   = 1
 	tempSuffix      = ".tmp"
 	maxSegmentSize  = 1 << 30 // keeps offsets within 32 bits, even after an oversized record
-	initialFileSize = 1 << 10 // a new server fills about half of this
+	initialFileSize = 1 << 10 // a new server's first records fill about half of this
 )
 
 // segmentHeader is the header of a segment file. It records where the previous segment

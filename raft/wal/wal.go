@@ -67,6 +67,7 @@ func (w *WAL) append(c change) error {
 		return fmt.Errorf("%w: %v", ErrOrder, err)
 	}
 	if c.snap != nil {
+		// Check that the snapshot's file exists before the log refers to it.
 		f, err := w.disk.Open(snapshotName(c.snap.snap))
 		if err != nil {
 			return fmt.Errorf("wal: use a snapshot: %w", err)

@@ -101,6 +101,7 @@ func Parse(name, text string) (Bug, error) {
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
 	for i, f := range fields {
 		value, ok := strings.CutPrefix(lines[0], f.key+": ")
+		// Only the first two fields, what and rule, are required.
 		if !ok && i >= 2 {
 			continue
 		}

@@ -93,8 +93,9 @@ type program struct{ file, bug string }
 // loop reaches it.
 const runTimeout = 30 * time.Minute
 
-// errPanic means that a program ended with a Go panic or fatal error. A bug can cause
-// that; any other error says nothing about the bug.
+// errPanic means that a program ended with a Go panic or fatal error. A planted bug can
+// cause a panic, so it counts as a detection. Any other error says nothing about the
+// bug.
 var errPanic = errors.New("the program panicked")
 
 // panicked reports whether stderr contains the Go runtime's report of a panic or fatal

@@ -85,7 +85,8 @@
 //     a server whose log ends or diverges before it, and nothing overtakes it on
 //     an ordered connection.
 //   - A joining member keeps an incarnation that the pool considers dead. When the join
-//     response says so, the member refutes it like any other report of its death.
+//     response reports the member as dead, the member refutes it like any other report
+//     of its death.
 //   - A snapshot is older than the commit index. No such snapshot can arrive on an
 //     ordered connection.
 //   - A leader renews sessions without a lease. It steps down after an election

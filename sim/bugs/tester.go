@@ -91,7 +91,7 @@ func (t *bugTester) testBug(ctx context.Context, b Bug, limit uint64) (Kill, err
 	}
 	seeds := limit
 	if t.stopAtFirst {
-		seeds = min(limit, 60) // beyond this, running all scenarios is faster than more seeds
+		seeds = min(limit, 60) // try the scenarios after 60 seeds, because they are faster than more seeds
 	}
 	if err := t.searchSeeds(ctx, program, seeds, &k); err != nil || t.stopAtFirst && k.Seeds > 0 {
 		k.Played = k.Scenario != ""

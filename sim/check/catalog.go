@@ -44,6 +44,8 @@ func (c *nodeChecker) Applied(_ Agent, v *state.View) {
 // along with its services.
 func (c *nodeChecker) Committed(a Agent, e raft.Entry, _ *state.View) {
 	const catalogStore = 2 // as defined in package server
+	// Skip all entries except catalog deregistrations. The second byte of the header
+	// selects the store, and the second byte of the command is the operation.
 	if e.Kind != raft.EntryCommand || len(e.Data) < commandHeader+2 || e.Data[1] != catalogStore || e.Data[commandHeader+1] != byte(catalog.OpDeregister) {
 		return
 	}
@@ -58,7 +60,7 @@ func (c *nodeChecker) Committed(a Agent, e raft.Entry, _ *state.View) {
 }
 
 // mayBeReaped reports whether a host has been down long enough for gossip to have
-// reaped it, allowing for a fast clock.
+// reaped it. It requires only 7/8 of ReapAfter, because an agent's clock may run fast.
 func mayBeReaped(w World, h Host) bool {
 	return h.Agent() == nil && slices.ContainsFunc(runningServers(w), func(a Agent) bool { return w.Now()-h.Changed() > a.Gossip().ReapAfter*7/8 })
 }

@@ -99,7 +99,7 @@ func (c *claimChecker) onMessage(a Agent, cause Cause, message []byte) {
 		state, isClaim := claimedState(s)
 		h := hostNamed(c, string(s.Name))
 		switch {
-		case !isClaim || h == nil || string(h.ID()) != h.Name(): // the name was reused by another machine
+		case !isClaim || h == nil || string(h.ID()) != h.Name(): // no claim, or an unknown or replaced machine
 		case h == a.Host():
 			if state != swim.Alive && s.Incarnation >= a.Self().Incarnation {
 				exp.minIncarnation = max(exp.minIncarnation, s.Incarnation+1)
@@ -216,8 +216,8 @@ func (c *claimChecker) Sampled(a Agent) {
 			h.Starts() == 1 && !sameMetadata(other.Self(), m) {
 			c.Fail(ruleMemberList, hostNames(a.Host(), h), "%s lists %+v, but that member's own record is %+v", a.Host().Name(), m, other.Self())
 		}
-		// The extra eighth allows for a slow clock. An agent that learns of the
-		// departure late starts counting only then.
+		// The extra eighth allows for a slow clock. The time counts from when the agent
+		// learned of the departure, which may be later than the departure itself.
 		if reapAfter := a.Gossip().ReapAfter; !m.State.Live() && c.Now()-last.at > reapAfter+reapAfter/8 && a.Host().Well(last.at) {
 			c.Fail(ruleReaped, hostNames(a.Host(), h), "%s has listed %s as %v for %v", a.Host().Name(), m.Name, m.State, c.Now()-last.at)
 		}

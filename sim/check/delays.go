@@ -102,6 +102,7 @@ func (c *latencyChecker) checkSynced(a Agent) {
 			c.Fail(rulePromptSync, hostNames(h, servers[i].Host()), "%s was added or removed at least %v ago; the agent has %s, the catalog has %s", desc, sampleInterval, formatList(inAgent), formatList(inCatalog))
 		}
 	}
+	// The nested calls to without compute the intersection of changed and mismatched.
 	*prev = syncProgress{samples: prev.samples + 1, previous: inAgent, unsynced: without(changed, without(changed, mismatched))}
 }
 

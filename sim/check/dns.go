@@ -65,7 +65,7 @@ func ComparePlaces(a, b dns.Endpoint) int {
 }
 
 // LookedUp checks the result of a DNS query that was sent to host h at time start. The
-// queried agent may have stopped since then.
+// host's agent must be running.
 func (c *discoveryChecker) LookedUp(h Host, service string, start time.Duration, got Answer) {
 	if a := h.Agent(); a.Server() != nil && got.Err == nil {
 		if want := Usable(a.Server().View().Catalog, service); !slices.Equal(want, got.Places) {

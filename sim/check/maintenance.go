@@ -94,6 +94,8 @@ func (c *maintenanceChecker) Quiet() {
 	for _, a := range runningServers(c) {
 		h, st := a.Host(), a.Server().Status()
 		last := max(c.agents.of(a).snapshotIndex, uint64(c.disks.forAgent(a).written.base))
+		// Allow two snapshot intervals, and make no demand while a backup is being
+		// restored.
 		if every := uint64(h.SnapshotEvery()); every > 0 && st.Applied > last+2*every+2 && a.Server().View().Backup == nil && !c.Early(ruleCompacts, BoundLeader) {
 			c.Fail(ruleCompacts, hostNames(h), "%s has applied index %d, but its last snapshot is at %d", h.Name(), raft.Index(st.Applied), raft.Index(last))
 		}

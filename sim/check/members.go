@@ -23,8 +23,8 @@ type configChecker struct {
 
 // configState is a server's configuration after its previous event.
 type configState struct {
-	index    raft.Index        // of the configuration entry
-	term     raft.Term         // of the configuration entry
+	index    raft.Index        // index of the configuration entry
+	term     raft.Term         // term of the configuration entry
 	snapshot raft.SnapshotMeta // the server's latest snapshot
 }
 

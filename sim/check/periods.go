@@ -271,6 +271,8 @@ func (c *probeTimingChecker) checkTimeout(a Agent, timer *suspicionTimer, e *swi
 	if timer.liveMembers >= 5 { // smaller pools have too few members to confirm
 		accusers := len(slices.DeleteFunc(slices.Clone(e.Accusers[:]), func(name string) bool { return name == "" }))
 		maxTimeout := minTimeout * time.Duration(cfg.SuspicionMaxMult)
+		// The logarithm has base 4 because four accusers (the first and three
+		// confirmations) reduce the timeout to its minimum.
 		timeout = maxTimeout - time.Duration(math.Log(float64(accusers))/math.Log(4)*float64(maxTimeout-minTimeout))
 	}
 	p, elapsed := c.agents.of(a), a.Now()-timer.startedAt

@@ -153,6 +153,8 @@ func (c *registryChecker) Changed(a Agent) {
 func (c *registryChecker) checkStatus(a Agent, r *checkResults, chk local.CheckState) {
 	h, ttl := a.Host(), chk.Definition.Probe.TTL
 	overdue := func(deadline time.Duration) bool { // requires a healthy host, because a pause extends deadlines
+		// The host must have been healthy since before the deadline was set. The factor
+		// 9/8 converts from the agent's clock, which may be slow.
 		return a.Now() > deadline+time.Second && h.Well(c.Now()-(a.Now()-r.updatedAt)*9/8-ttl-chk.Definition.Policy.DeregisterAfter)
 	}
 	if ttl > 0 && (a.Now() >= r.updatedAt+ttl && chk.Check.Status == catalog.Critical || overdue(r.updatedAt+ttl)) {

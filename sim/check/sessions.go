@@ -125,9 +125,10 @@ func (c *sessionChecker) checkDelayLength(d kv.Delay, index raft.Index) {
 }
 
 // checkNewHolder checks that a lock is not acquired while its previous holder may still
-// rely on it. The holder does not learn immediately that its session was invalidated,
-// so unless a client destroyed the session, it relies on the lock until a known time
-// has elapsed. Lease in praetor/api/client depends on this guarantee.
+// rely on it. The holder does not learn immediately that its session was invalidated.
+// Unless a client destroyed the session, the holder therefore relies on the lock for a
+// fixed time after its last renewal. Lease in praetor/api/client depends on this
+// guarantee.
 func (c *sessionChecker) checkNewHolder(e *kv.Entry) {
 	prevHolder := c.lastHolder[e.Key]
 	delete(c.lastHolder, e.Key)

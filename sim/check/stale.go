@@ -46,7 +46,7 @@ func (c *staleReadChecker) Started(a Agent, _ raft.Stored, _ *state.View) {
 	c.agents.of(a).leaderlessAt = c.Now()
 }
 
-// After records whether the server has a known leader.
+// After records the time if the server has no known leader.
 func (c *staleReadChecker) After(a Agent, st *server.Status) {
 	if st.Leader == "" {
 		c.agents.of(a).leaderlessAt = c.Now()

@@ -84,6 +84,8 @@ func (t *Token) allows(q acl.Request) bool {
 // level returns the access level for a key by trying all labels and levels in order of
 // precedence.
 func (t *Token) level(key string) acl.Access {
+	// The first iteration tries the exact rule. The others try prefix rules, longest
+	// first.
 	for n := len(key) + 1; n >= 0; n-- {
 		label := acl.Label{Resource: acl.Key, Prefix: n <= len(key), Name: key[:min(n, len(key))]}
 		for _, level := range []acl.Access{acl.Deny, acl.Write, acl.List, acl.Read} {

@@ -68,8 +68,8 @@ func (c *userEventChecker) Took(a Agent, events []swim.UserEvent) {
 // That is a few gossip rounds, logarithmic in the pool size (swim 5).
 const boundEvent = 10 * time.Second
 
-// Quiet checks the events whose scheduled check, one push/pull interval later, has not
-// run yet.
+// Quiet checks the delivery of all events that are at least boundEvent old, because the
+// run may end before the check that Fired scheduled.
 func (c *userEventChecker) Quiet() {
 	for _, f := range c.fired {
 		if c.Now()-f.at >= boundEvent {

@@ -197,7 +197,7 @@ func (c *writeChecker) Quiet() {
 
 func (c *writeChecker) checkPresent(op *history.Op, a Agent) {
 	v, deleted := a.Server().View(), true
-	if !c.stores.enabled { // otherwise a session's invalidation may have deleted it
+	if !c.stores.enabled { // with sessions, an invalidation may delete any key
 		deleted = !c.versionsOf(a).timeline(op.Key).at(v.ClientIndex()).exists
 	}
 	for _, key := range op.Keys() {

@@ -100,6 +100,7 @@ func (c *Crowd) add(i int) *Member {
 	g.ID = fmt.Sprintf("00000000-0000-4000-8000-%012d", i)
 	g.Addr = netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)}), 8301)
 	g.Tags = c.cfg.Tags
+	// Stream 1 belongs to the network, so the members' streams start at 2.
 	g.Rand = rand.New(rand.NewPCG(c.cfg.Seed, uint64(i)+2))
 	if c.cfg.InStep {
 		g.FirstProbe = g.ProbeInterval
@@ -222,6 +223,8 @@ func (c *Crowd) applyEffects(m *Member) {
 		}
 		for _, s := range e.Streams {
 			if to := c.memberAt(s.To); to != nil {
+				// A request takes two datagram latencies and its response takes one;
+				// see the package comment.
 				c.schedule(to, event{at: m.stall.resumeTime(c.now) + 2*c.latency(), kind: eventRequest, from: m, id: s.ID, data: s.Data})
 			}
 		}

@@ -154,6 +154,7 @@ func tear(rng *rand.Rand, w write) []write {
 			surviving = append(surviving, s)
 		}
 	}
+	// If the random choice of sectors did not tear the write, keep a prefix instead.
 	if n := len(w.data); len(all) == 1 || len(surviving) == 0 || len(surviving) == len(all) {
 		return []write{prefix(w, rng.IntN(max(n, 1)))}
 	}

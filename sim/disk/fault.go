@@ -16,7 +16,7 @@ var (
 // OpKind is a kind of operation.
 type OpKind uint8
 
-// Operation kinds. Size and Close never fail and are not counted.
+// Operation kinds. Size and Close are not subject to faults and are not counted.
 const (
 	OpCreate OpKind = iota
 	OpOpen

@@ -24,6 +24,7 @@ type election struct {
 // A delay is a uniformly distributed duration.
 type delay struct{ low, high time.Duration }
 
+// sample returns a random delay. Uniform takes a lower bound and a width.
 func (d delay) sample(rnd *rand.Rand) time.Duration { return kernel.Uniform(rnd, d.low, d.high-d.low) }
 
 // A result is the outcome of one trial. Times are relative to the crash.

@@ -103,6 +103,7 @@ func (v variant) runAll(trials int) (sum slowResult) {
 // at the members that learn of it through gossip.
 func (v variant) run(cond slowCondition, members int, seed uint64) (s slowResult) {
 	slow := make(map[string]bool)
+	// The paper sets alpha to 5.
 	cfg := v.config(5)
 	cfg.Trace = func(e swim.TraceEvent) {
 		if e.Step != swim.StepFailed || slow[e.Member] {
@@ -174,6 +175,7 @@ func (v variant) latency(alpha, trials int) (first, all time.Duration) {
 				}
 			}
 		}
+		// Vary the time of the failure within the protocol period.
 		stopAt := 5*time.Second + time.Duration(trial%10)*100*time.Millisecond
 		c.Run(stopAt)
 		c.Kill(trial % poolSize)

@@ -73,6 +73,7 @@ func detectionTimes(n, trials int) []time.Duration {
 	failed := map[string]time.Duration{} // member name to time of failure
 	// Only the first detection is measured. These settings keep suspected members from
 	// being declared dead, and let them refute quickly when they resume.
+	// 3 is the number of indirect probes.
 	gossip := plainSWIM(3)
 	gossip.SuspicionMult = 1000
 	gossip.Disable.Buddy = false

@@ -16,7 +16,7 @@ func TestTables(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs hundreds of trials")
 	for _, table := range Tables {
 		if table.Trials < 50 {
-			continue // its trials cannot be reduced; it has its own test
+			continue // too few trials to divide by 50; it has its own test
 		}
 		t.Run(table.Name, func(t *testing.T) {
 			if table.Name == "swim-detection" || table.Name == "swim-load" {

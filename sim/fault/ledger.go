@@ -101,8 +101,8 @@ func (l *Ledger) String() string {
 // chance: e^-maxChernoffExponent, or about one in 10^13.
 const maxChernoffExponent = 30
 
-// minSamples is the number of firings after which a fault must have had an effect, and
-// the number of requests after which it must have found a target.
+// minSamples is the number of firings after which a rate must have had an effect, and
+// the number of requests after which any other fault must have found a target.
 const minSamples = 100
 
 // Verdict returns an error if the faults did not fire as configured:

@@ -23,8 +23,8 @@ type checker struct {
 	out io.Writer
 }
 
-// These timeouts stop endless loops in the reader's code. Correct code takes less than
-// 1% of them.
+// These timeouts stop endless loops in the reader's code. Correct code finishes in less
+// than 1% of each timeout.
 const (
 	scriptTimeout = time.Minute
 	runTimeout    = 2 * time.Minute // per simulator run

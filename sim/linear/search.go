@@ -105,6 +105,8 @@ func (s *search) onCall(i int) {
 	if s.ops[i].modifies() {
 		return
 	}
+	// Linearize the operation immediately in every configuration whose state matches
+	// its result; see markDone.
 	for n, c := range s.configs {
 		if _, ok := s.apply(c, i); ok {
 			s.configs[n].done = c.done.with(slot)
@@ -160,8 +162,8 @@ func (e *extension) explore(c config) {
 }
 
 // markDone marks the operation in slot as linearized, along with every in-flight
-// operation that does not modify the state and whose result matches it. Linearizing
-// those immediately cannot rule out any later order.
+// operation that modifies nothing and whose result matches the state in c. Linearizing
+// such operations immediately cannot rule out any later order.
 func (s *search) markDone(c config, slot int) config {
 	c.done = c.done.with(slot)
 	for other, i := range s.inFlight {

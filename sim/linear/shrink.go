@@ -40,6 +40,7 @@ func fillIndexes(ops []Op) []Op {
 func minimize(ops []Op, eligible func(Op) bool) []Op {
 	for size := len(ops); size > 0; {
 		smaller := removeChunks(ops, size, eligible)
+		// Halve the chunk size, but repeat size 1 until a pass removes nothing.
 		if size > 1 || len(smaller) == len(ops) {
 			size /= 2
 		}

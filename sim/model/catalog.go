@@ -48,7 +48,8 @@ func (s *State) register(r catalog.Registration) Status {
 	for _, c := range r.Checks {
 		s.putCheck(node, c)
 	}
-	for _, c := range s.checksOn(node) { // their services may have changed
+	// Checks carry a copy of their service's name and tags, so store them again.
+	for _, c := range s.checksOn(node) {
 		s.putCheck(node, *c)
 	}
 	return Done

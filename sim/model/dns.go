@@ -91,7 +91,7 @@ func serviceResponse(qtype uint16, instances []catalog.Instance) []string {
 	for _, i := range instances {
 		ip, weight := cmp.Or(i.Service.Address, i.Node.Address), i.Service.Weights.Passing
 		checkStatuses := mapSlice(i.Checks, func(c *catalog.Check) string { return c.Status })
-		if slices.Contains(checkStatuses, catalog.Warning) && !slices.Contains(checkStatuses, catalog.Critical) { // a query may ignore a check
+		if slices.Contains(checkStatuses, catalog.Warning) && !slices.Contains(checkStatuses, catalog.Critical) { // a critical instance appears only if a query ignores that check
 			weight = i.Service.Weights.Warning
 		}
 		if qtype == wire.TypeSRV {

@@ -186,8 +186,9 @@ func (g generator) nodeCommand() *catalog.Command {
 	return &catalog.Command{Op: catalog.OpRegister, Registration: r}
 }
 
-// edit sets one field of an existing row, or many fields of a new row. Most updates
-// therefore test whether that single field is compared and stored.
+// edit calls at most one setter for an existing row, and several for a new row. Most
+// updates therefore change a single field, which tests whether that field is compared
+// and stored.
 func (g generator) edit(exists bool, setters ...func()) {
 	chosen := g.IntN(len(setters) + 1) // len(setters) selects none
 	for i, set := range setters {

@@ -155,6 +155,8 @@ func (s *State) restoreKeys(saved *State) {
 	}
 	for _, e := range selectRows(current, func(_ string, e *kv.Entry) bool { return e.Session != "" }) {
 		s.keys[e.Key] = e
+		// A semaphore's contender key is its prefix followed by the session ID, and its
+		// holder list is in the key prefix+".lock".
 		if prefix, ok := strings.CutSuffix(e.Key, e.Session); ok && current[prefix+".lock"] != nil {
 			s.keys[prefix+".lock"] = current[prefix+".lock"]
 		}

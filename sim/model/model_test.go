@@ -62,6 +62,8 @@ func TestStoresMatchModel(t *testing.T) {
 			c := Draw(h.rng, h.view)
 			h.requireNoProblem(CheckRoundTrip(c))
 			outcomes[OutcomeOf(h.apply(c.Encode())).Status]++
+			// In every 100 commands, take a backup, restore it 20 commands later, and
+			// finally check a snapshot round trip.
 			switch n % 100 {
 			case 0:
 				loaded, err := state.LoadView(bytes.NewReader(h.save(func(b *bytes.Buffer) error { return state.SaveView(b, h.view) })))

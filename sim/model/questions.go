@@ -241,8 +241,8 @@ func queryQuestions() []Question {
 }
 
 // describeRanking returns the sorted instance names, followed by the instances'
-// distances from the query's Near node. The distances are in list order unless sorted
-// is set.
+// distances from the query's Near node. The distances are in list order unless
+// sortDistances is set.
 func (s *State) describeRanking(q *catalog.Query, list []catalog.Instance, sortDistances bool) []string {
 	names := sortedSet(mapSlice(list, func(i catalog.Instance) string { return i.Node.Node + "/" + i.Service.ID }))
 	from := s.coordinates[foldCase(q.Service.Near)]
@@ -254,6 +254,7 @@ func (s *State) describeRanking(q *catalog.Query, list []catalog.Instance, sortD
 		case from:
 			return 0
 		case nil:
+			// Nodes without a coordinate sort last.
 			return 1 << 62
 		default:
 			return int64(from.Coord.DistanceTo(to.Coord))

@@ -66,9 +66,10 @@ func (r *Replay) compareReads(index uint64) *Problem {
 	return nil
 }
 
-// checkRestore checks the restore of the backup that was uploaded into before. A
-// restore assigns new indexes, so checkRestore compares everything except the indexes
-// and then resets the model from the real state.
+// checkRestore checks the result of restoring a backup. before is the state just before
+// the restore, which holds the uploaded backup. A restore assigns new indexes, so
+// checkRestore compares everything except the indexes and then resets the model from
+// the real state.
 func (r *Replay) checkRestore(before *state.View) *Problem {
 	loaded, err := state.LoadView(before.Backup.NewReader())
 	if err != nil {
@@ -145,6 +146,8 @@ func (s *State) neededBySession(n *catalog.Node, saved *State) bool {
 	return false
 }
 
+// isExternal reports whether a node has no serfHealth check, meaning that it has no
+// agent. The unused parameter lets it serve as a filter for selectRows.
 func (s *State) isExternal(node string, _ *catalog.Node) bool {
 	return s.checks[newRowKey(node, catalog.SerfHealth)] == nil
 }
@@ -182,7 +185,7 @@ type keyMirror struct {
 
 // sync periodically updates the copy and compares it with the actual keys.
 func (m *keyMirror) sync(v *state.View) *Problem {
-	if v.Index%7 > 1 { // yields updates of both one entry and several entries
+	if v.Index%7 > 1 { // sync at two of every seven entries, so an update covers one entry or six
 		return nil
 	}
 	prefix, since := prefixes[0], m.index

@@ -14,7 +14,7 @@ import (
 
 // State is the entire replicated state. Rows are immutable; an update replaces the row.
 type State struct {
-	index uint64 // of the command being applied
+	index uint64 // index of the command being applied
 
 	keys     map[string]*kv.Entry
 	sessions map[string]*kv.Session

@@ -67,6 +67,7 @@ func (r *randomScenario) addWANFault(deadline time.Duration) {
 	start := kernel.Uniform(r.rand, wanFaultsStart, deadline-wanFaultsStart).Round(time.Millisecond)
 	end := min(start+r.randomDuration(time.Second, deadline), deadline).Round(time.Millisecond)
 	dc, pair, arrow := r.randomDatacenter(), pick(r, datacenterPairs...), pick(r, " ", " -> ")
+	// pair is two three-letter names separated by a space, such as "dc1 dc2".
 	link := pair[:3] + arrow + pair[4:]
 	fault := pick(r,
 		[2]string{"dark " + dc, "heal " + dc},

@@ -27,9 +27,9 @@ const (
 // Focuses lists the name of each Focus, in order.
 var Focuses = []string{"all", "raft", "swim", "kv", "catalog", "locks", "datacenters", "access", "long", "stores", "routine"}
 
-// focusCycle is the cycle of 25 focuses that consecutive seeds use when the search has no
-// focus, so that even a short search covers everything. The expensive focuses are rare
-// and come last.
+// focusCycle is the cycle of 25 focuses that consecutive seeds use when the search has
+// no focus, so that even a short search covers everything. The expensive focuses are
+// rare, and come last when counting from seed 1.
 var focusCycle = [...]Focus{
 	Long, All, All, Raft, Stores, SWIM, Catalog, Routine, KV, Locks, Raft, All, Catalog,
 	Routine, SWIM, Stores, Raft, Locks, Routine, Catalog, All, SWIM, Raft, Routine, Access,

@@ -17,7 +17,7 @@ func (r *randomScenario) voteAtLeaseExpiry(t time.Duration) time.Duration {
 		order := r.rand.Perm(r.servers)
 		if r.hasClockDrift {
 			slices.SortStableFunc(order, func(a, b int) int { return r.driftPPM[a] - r.driftPPM[b] })
-			last := len(order) - 1 // the server with the fastest clock is a voter
+			last := len(order) - 1 // never the candidate, so the fastest clock belongs to a voter
 			candidateIndex := 1 + r.rand.IntN(last-1)
 			order[1], order[candidateIndex] = order[candidateIndex], order[1]
 		}
@@ -26,6 +26,7 @@ func (r *randomScenario) voteAtLeaseExpiry(t time.Duration) time.Duration {
 		t += r.randomDuration(200*time.Millisecond, 500*time.Millisecond)
 		r.at(t, "cut n%d n%d", leader, candidate)
 		t += r.randomDuration(600*time.Millisecond, time.Second)
+		// The delay is 200 ms to 260 ms, which is about the length of a lease.
 		delay := kernel.Uniform(r.rand, 200*time.Millisecond, 60*time.Millisecond)
 		for _, v := range voters {
 			r.at(t, "delay n%d -> n%d pre-vote? by %v", candidate, v+1, delay.Round(time.Millisecond))

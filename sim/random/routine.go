@@ -21,7 +21,7 @@ func (r *randomScenario) routineRun() {
 	if r.rand.IntN(4) == 0 { // a delay counts as a fault, which disables some invariants
 		r.line("network delay=%dms jitter=%dms", r.rand.IntN(3), 1+r.rand.IntN(3))
 	}
-	r.line("expect members %d alive within 90s", n+2) // a missed update waits for a push-pull
+	r.line("expect members %d alive within 90s", n+2) // a missed update waits for a push/pull exchange
 	r.line("expect health a1 passing")
 	r.line("expect health a2 passing")
 	c.clients = fmt.Sprintf("clients 2 keys=3 think=%dms", pick(r, 100, 500))
@@ -139,6 +139,7 @@ func (c *routineCluster) replaceServer() {
 	}
 	c.waitUpTo(15 * time.Second)
 	c.line("restart %s", n)
+	// The "replace" step gives the server a new ID with this suffix.
 	c.ids[i] = n + "-1"
 }
 
@@ -241,5 +242,7 @@ func (c *routineCluster) fireEvents() {
 	for i := range 4 {
 		c.line("fire e%d.%d", c.task, i)
 	}
+	// Wait until the checker has verified delivery: 10 s for gossip and 30 s for a
+	// push/pull exchange.
 	c.line("wait 41s")
 }

@@ -41,8 +41,8 @@ func TestAgentLeavesWhileLockersRenewSessionsOnItsNode(t *testing.T) {
 }
 
 // A restarted server replays its log in batches, and in this test the first batch ends
-// while a1 is critical. The leader exposes that state before its followers have applied
-// anything.
+// at an old state in which a1 is critical. The leader exposes that state before its
+// followers have applied anything, so blackout must wait for the replay to finish.
 func TestBlackoutWaitsForLogReplay(t *testing.T) {
 	testdepth.SkipIfShort(t, "runs a long scenario")
 	runRoutine(t, "kill a1", func(c *routineCluster) {

@@ -127,8 +127,8 @@ func (r *randomScenario) coinFlip() bool { return r.rand.IntN(2) == 0 }
 // pick returns one of the given values at random.
 func pick[T any](r *randomScenario, choices ...T) T { return choices[r.rand.IntN(len(choices))] }
 
-// randomDuration returns a random, roughly log-uniform duration, so short durations are as
-// likely as long ones.
+// randomDuration returns a random duration between low and high. It favors short
+// durations: each doubling of the duration is half as likely as the previous one.
 func (r *randomScenario) randomDuration(low, high time.Duration) time.Duration {
 	for 2*low < high && r.coinFlip() {
 		low *= 2
@@ -149,8 +149,8 @@ func (r *randomScenario) randomServer() string { return fmt.Sprintf("n%d", 1+r.r
 
 // addCluster picks the number of servers and their settings. Frequent snapshots and one
 // entry per message make rare situations common. Sometimes more servers start than the
-// bootstrap expects, so that several try to bootstrap the cluster. Only that last
-// choice uses rng.
+// bootstrap expects, so that several try to bootstrap the cluster. The decision to
+// start an extra server uses rng; all others use r.rand.
 func (r *randomScenario) addCluster(rng *rand.Rand) {
 	r.servers = pick(r, 3, 3, 5)
 	if r.coinFlip() || r.focus == Stores {

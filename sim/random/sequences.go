@@ -328,7 +328,7 @@ func (r *randomScenario) flapServer(t time.Duration) time.Duration {
 }
 
 // divergeLogs gives a leader log entries that no other server has. By the time the old
-// leader returns, the new leader has lost its connection to it. The new leader
+// leader returns, the new leader has lost its connection to the old one. The new leader
 // therefore starts comparing the two logs well before the point where they diverge.
 func (r *randomScenario) divergeLogs(t time.Duration) time.Duration {
 	r.at(t, "clients 2 keys=2 think=20ms")
@@ -363,8 +363,9 @@ func (r *randomScenario) pauseLeaders(t time.Duration) time.Duration {
 // only an older configuration could still return.
 //
 // The operator's command may be in flight for ten seconds and wait on a server for
-// seven more. If it arrived late, it could remove a server from the recovered quorum,
-// so this sequence is used only early in the fault period.
+// seven more. If it arrived after the fault period, it could remove a server from the
+// recovered quorum. This sequence is therefore used only if at least 18 seconds of the
+// period remain.
 func (r *randomScenario) rejoinWithEmptyDisk(t time.Duration) time.Duration {
 	if t > faultsEnd-18*time.Second || r.membershipChanges > 1 { // a server that has left does not return, and the quorum might be lost
 		return r.crashDuringStartup(t)

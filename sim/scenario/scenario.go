@@ -202,7 +202,7 @@ func (st Step) Number(name string) (int, error) {
 	return n, nil
 }
 
-// Usage returns the syntax of the step.
+// Usage returns the usage string of the step's verb.
 func (st Step) Usage() string { return verbs[st.Verb].usage }
 
 // Waits reports whether the step blocks. A trigger cannot run such a step.

@@ -159,6 +159,7 @@ func (a allowedValues) check(word string) error {
 	for _, k := range a {
 		p, checked := placeholders[k]
 		switch {
+		// Uppercase words are placeholders, but "1", as in nowait=1, is a literal.
 		case k != strings.ToUpper(k) || k == "1":
 			words = append(words, k)
 		case !checked || p.valid(word):

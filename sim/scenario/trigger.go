@@ -33,6 +33,7 @@ func (st Step) parseTrigger() (*Trap, error) {
 	_, text, _ := strings.Cut(st.Text, "when ")
 	parts := splitUnquoted(text, ':')
 	conditionText, stepText := parts[0], strings.TrimSpace(strings.TrimPrefix(text, parts[0]+":"))
+	// Without a colon, the step has the short form: when HOST says "TEXT" STEP.
 	if len(parts) == 1 {
 		if st.Args[1] != KindNames[Says] || len(st.Args) < 4 {
 			return nil, fmt.Errorf("usage: %s", whenUsage)
@@ -102,6 +103,7 @@ func parseCondition(words []string) (c Condition, err error) {
 		c.Text = words[2]
 	case c.Kind == Says:
 		return c, fmt.Errorf("says requires the text to match")
+	// Only the kinds from Truncates on take an index.
 	case len(words) == 3 && c.Kind < Truncates:
 		return c, fmt.Errorf("%s takes no number", words[1])
 	case len(words) == 3:

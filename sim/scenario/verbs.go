@@ -13,7 +13,7 @@ import (
 // verb describes one kind of step.
 type verb struct {
 	usage       string // starts with the verb; see syntax
-	description string // description; empty if the verb is self-explanatory
+	description string // empty if the verb is self-explanatory
 	mode        stepMode
 }
 

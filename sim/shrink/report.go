@@ -157,6 +157,7 @@ func (s *shrinker) explain() (*story.Explanation, world.Result, error) {
 // how many of those runs violate the invariant.
 func (s *shrinker) countLatencyFailures() int {
 	return s.countFailures(robustnessRuns, func(i int) *world.Failure {
+		// SlowerLAN takes a percentage of the normal latency.
 		return s.runSeed(append([]string{world.SlowerLAN(101 + i)}, s.lines...), s.seed, 2)
 	})
 }

@@ -254,8 +254,9 @@ func (s *shrinker) seedsFor(n int) int { return max(1, s.minSeeds) * max(1, seed
 // seedBudget is the number of seeds that the candidates share.
 const seedBudget = 16
 
-// truncate replaces the steps after the failure with a wait. Steps that check or
-// request something are kept, because they may be the ones that fail.
+// truncate replaces the end of the scenario with a wait. It drops the trailing steps
+// that have no time, and the steps scheduled after the failure. The change is kept only
+// if the scenario still fails.
 func (s *shrinker) truncate() {
 	end := len(s.lines)
 	for end > 0 && timeOf(s.lines[end-1]) == 0 {

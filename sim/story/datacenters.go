@@ -13,9 +13,9 @@ import (
 // multiDatacenter reports whether the run has several datacenters.
 func (r *Record) multiDatacenter() bool { return len(r.Datacenters) > 0 && r.Datacenters[0] != "" }
 
-// crossDatacenter returns a copy of the record with only the events that a
-// multi-datacenter diagram shows. The remaining events get the kind Other, so that
-// event IDs do not change.
+// crossDatacenter returns a copy of the record for a multi-datacenter diagram. Events
+// that such a diagram does not show get the kind Other instead of being removed, so
+// that event IDs do not change.
 func (r *Record) crossDatacenter() *Record {
 	filtered := &Record{Hosts: r.Hosts, Datacenters: r.Datacenters, Events: slices.Clone(r.Events)}
 	for i := range filtered.Events {
@@ -31,6 +31,8 @@ func (r *Record) isCrossDatacenter(e *Event) bool {
 	case Step, Ask, Answer, Crash, Stop, Broken:
 		return true
 	case Start:
+		// A start after the first second is a restart or a late join, not the initial
+		// startup.
 		return e.At > time.Second
 	case Cut, Heal:
 		return r.Datacenters[e.Host] != r.Datacenters[e.Peer]
@@ -85,6 +87,7 @@ func (r *Record) isolationPeriods(name string, from, to time.Duration) (list []t
 			inside++
 		}
 	}
+	// Links are one-way, so each pair of hosts has two.
 	totalLinks, cutLinks, isolatedSince := 2*inside*(len(r.Hosts)-inside), 0, time.Duration(-1)
 	for i := range r.Events {
 		e := &r.Events[i]

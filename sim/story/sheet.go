@@ -103,6 +103,7 @@ func (s *sheet) countCovered(at spot, width float64) (n int, fits bool) {
 func (s *sheet) choose(spots []spot, width float64, limit int) (best spot, found bool) {
 	for _, at := range spots {
 		if n, fits := s.countCovered(at, width); fits && n <= limit {
+			// Lower the limit, so that a later spot wins only if it covers fewer cells.
 			best, found, limit = at, true, n-1
 		}
 		if limit < 0 {

@@ -203,8 +203,7 @@ func (c *canvas) drawTicks() {
 	}
 }
 
-// formatTime formats a time in seconds, with enough digits to distinguish it from its
-// neighbors.
+// formatTime formats a time in seconds, with four decimal places.
 func formatTime(t time.Duration) string {
 	return fmt.Sprintf("%.4f s", t.Seconds())
 }

@@ -191,8 +191,9 @@ func (ex *explainer) traceLineWeight(e *Event) int {
 	return 0
 }
 
-// messageWeight returns the weight of a delivered message. Only vote responses count;
-// other messages appear on the lines of the events that they caused.
+// messageWeight returns the weight of a delivered message. Only vote responses count,
+// and only if the violation involves no log index. Other messages appear on the lines
+// of the events that they caused.
 func (ex *explainer) messageWeight(e *Event) int {
 	if e.About.Topic != "raft" || !slices.Contains(ex.breach.Terms, e.About.Term) || len(ex.breach.Indexes) > 0 {
 		return 0

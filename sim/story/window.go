@@ -56,6 +56,7 @@ func (r *Record) timeRanges(x *Explanation, w Window) []timeRange {
 	} else {
 		hasElections := slices.ContainsFunc(r.Events, func(e Event) bool { return e.Kind == Stand })
 		for _, at := range r.catchUpTimes() {
+			// Score a catch-up like a restart; see interestScore.
 			all = append(all, moment{at, 8})
 		}
 		for i := range r.Events {
@@ -99,6 +100,8 @@ func (r *Record) interestScore(e *Event) int {
 	case Crash, Stop, Lead:
 		return 9
 	case Start:
+		// A start after the first second is a restart or a late join, not the initial
+		// startup.
 		if e.At > time.Second {
 			return 8
 		}

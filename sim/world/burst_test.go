@@ -8,7 +8,8 @@ import (
 )
 
 // Installing a snapshot replaces a server's state and wakes its blocking queries. The
-// checkers must learn about the snapshot before that, however long the burst is.
+// checkers must learn about the snapshot before the queries wake, however long the
+// burst is.
 func TestSnapshotWakesWatchesDuringBursts(t *testing.T) {
 	s, err := scenario.Parse("bursts", `bursts 10ms
 servers 3 snapshot=10

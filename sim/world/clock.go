@@ -30,6 +30,7 @@ const never = time.Duration(1 << 60)
 // toLocal converts a world time to the clock's reading.
 func (c clock) toLocal(worldTime time.Duration) time.Duration {
 	d := int64(worldTime - c.start)
+	// Add d*drift/Million, computed in two parts to avoid overflow.
 	return c.offset + time.Duration(d+d/fault.Million*int64(c.drift)+d%fault.Million*int64(c.drift)/fault.Million)
 }
 

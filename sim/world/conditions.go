@@ -88,6 +88,7 @@ func (r *runner) condition(args []string) (condition, error) {
 		if r.datacenters == 0 {
 			return condition{}, fmt.Errorf("the scenario declares no datacenters")
 		}
+		// The count includes the server's own datacenter.
 		return equals(servers, args[1], func(h *host) string { return strconv.Itoa(1 + len(h.proc.wan.reachable)) }), nil
 	}
 	return condition{}, fmt.Errorf("unknown expectation %q", subject)

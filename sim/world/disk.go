@@ -106,6 +106,7 @@ func (s *storage) sync(batch diskqueue.Batch) {
 	s.runJobs()
 	w.check.Persisted(s.proc, batch.LastWrite)
 	if batch.InstalledSnapshot {
+		// Check after one in two snapshot installations.
 		s.proc.host.checkRecovery(2, "after acknowledging the leader's snapshot")
 	}
 	s.proc.server.Persisted(s.proc.now(), batch.LastWrite)
@@ -196,6 +197,7 @@ var diskFaultKinds = map[fault.Kind]disk.FaultKind{
 // disk. The disk calls it before each operation.
 func (h *host) pickDiskFault(op disk.Op) disk.Fault {
 	f := &h.faults
+	// Check recovery before one in 16 directory operations and one in 512 file syncs.
 	switch op.Kind {
 	case disk.OpSyncDir, disk.OpRename, disk.OpRemove:
 		h.checkRecovery(16, op)

@@ -141,6 +141,7 @@ func TestFaultsFireAtConfiguredRate(t *testing.T) {
 				t.Errorf("%s at %d ppm fired %.0f times in %d trials, want %d", f, p, got, n, want)
 			}
 		}
+		// Each of the three rates contributes 2000 expected faults.
 		if row := w.ledger.Rows()[f]; math.Abs(row.Configured-6000) > 1 || math.Abs(float64(row.Fired)-6000) > 600 {
 			t.Errorf("ledger row = %+v, want about 6000 configured and fired", row)
 		}

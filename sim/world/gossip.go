@@ -177,7 +177,7 @@ type exchange struct {
 	from      *process
 	to        *host
 	request   swim.Stream
-	peer      *process // the process that accepted the connection; if nil, TCP retries the handshake
+	peer      *process // the process that accepted the connection; nil if the host was down, in which case TCP retries
 	start     time.Duration
 	sendEvent int  // ID of the latest send event in the record
 	corrupt   bool // the request was corrupted in transit

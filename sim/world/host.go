@@ -38,7 +38,7 @@ type host struct {
 	hostFaults
 
 	world      *world
-	num        int // zero-based; the address is 10.0.0.num+1
+	num        int // zero-based; the initial address is 10.0.0.num+1
 	name       string
 	id         raft.NodeID
 	gossip     netip.AddrPort
@@ -67,7 +67,7 @@ type host struct {
 	savedRegistrations registrations          // services and checks that the agent persisted
 	ownCluster         roster.ClusterIdentity // the cluster identity that a client agent persisted
 	apps               []*app                 // service instances, in the order they started
-	changedAt          time.Duration          // when the agent last started or stopped
+	changedAt          time.Duration          // when the agent last started or stopped, or maintenance mode changed
 	impairedAt         time.Duration          // when recordImpairment last found it impaired
 	leaving            bool                   // it was asked to leave
 	autoRestart        bool                   // recovery has begun, so restart the agent if a pending shutdown stops it
@@ -347,6 +347,7 @@ func (p program) rewrite(msg []byte) []byte {
 		if len(msg) > maxExtensibleSize {
 			return msg
 		}
+		// Append a section of an unknown kind with four arbitrary bytes of content.
 		msg = append(slices.Clone(msg), unknownSectionKind, 4, 'n', 'e', 'w', 's')
 		updateChecksum(msg)
 	}

@@ -140,6 +140,7 @@ func (h *host) replace() bool {
 	}
 	h.idChanges++
 	h.id = raft.NodeID(fmt.Sprintf("%s-%d", h.name, h.idChanges))
+	// The replacement must join the existing cluster, not bootstrap a new one.
 	h.spec.bootstrapExpect = 0
 	return true
 }

@@ -156,6 +156,7 @@ func (l *link) rollLoss() bool {
 	if !state.inBurst {
 		return lost
 	}
+	// Losses count as an effective burst only from the second packet on.
 	if state.lost++; state.lost == 2 {
 		l.world.ledger.Effect(fault.Burst)
 	}

@@ -25,7 +25,8 @@ func mustPass(t *testing.T, text string) {
 }
 
 // threeServers is a scenario prefix that starts a cluster. Its leader is n1, because
-// the lowest ID bootstraps, and n2 has no pending updates for n3.
+// the server with the lowest ID bootstraps. The final wait lets pending gossip updates
+// finish spreading.
 const threeServers = `
 servers 3 expect=3
 expect leader n1 within 5s

@@ -82,8 +82,8 @@ func (h *host) Agent() check.Agent {
 	return h.proc
 }
 
-// TroubledAt returns when the host was last impaired, or when its agent last changed
-// state.
+// TroubledAt returns when the host was last impaired or its agent last started or
+// stopped, whichever is later.
 func (h *host) TroubledAt() time.Duration {
 	h.recordImpairment()
 	return max(h.impairedAt, h.changedAt)
@@ -190,8 +190,9 @@ func (w *world) recordImpairments() {
 	}
 }
 
-// everyLink reports whether the profiles of all links within datacenters satisfy ok. It
-// returns false if the topology adds more than 100 ms to any of those links.
+// everyLink reports whether accept returns true for the profiles of all links within
+// datacenters. It returns false if the topology adds more than 100 ms to any of those
+// links.
 func (w *world) everyLink(accept func(*profile) bool) bool {
 	for _, h := range w.hosts {
 		for _, l := range h.links {

@@ -7,6 +7,8 @@ import (
 	"praetor/sim/scenario"
 )
 
+// splitBrain is a scenario in which the clocks of n2 and n3 run twice as fast as that
+// of n1, so they elect a new leader while n1 still holds its lease.
 const splitBrain = `servers 3 expect=3
 expect leader n1 within 3s
 expect members 3 alive within 3s
@@ -26,7 +28,7 @@ func TestOverlookExposesNextViolation(t *testing.T) {
 	for _, c := range []struct{ text, wantRule string }{
 		{splitBrain, "no other leader is elected during a lease"},
 		{"overlook no other leader is elected during a lease\n" + splitBrain, "reads are linearizable"},
-		{"overlook nobody else leads while a lease runs\n" + splitBrain, "reads are linearizable"}, // its released name
+		{"overlook nobody else leads while a lease runs\n" + splitBrain, "reads are linearizable"}, // the invariant's name in an earlier release
 	} {
 		s, err := scenario.Parse("two-truths", c.text)
 		if err != nil {

@@ -34,8 +34,9 @@ func TestProgressChecksQuorumInvariants(t *testing.T) {
 // lateHealStep is a trigger that heals all links 35 s after the first pre-vote request.
 const lateHealStep = "when any says \"asks for pre-votes\", after 35s: heal\n"
 
-// The partition lasts as long as in the test above, but n1 and n2 cannot know each
-// other's new addresses, so the election gets extra time.
+// The partition lasts as long as in the second case of
+// TestProgressChecksQuorumInvariants, but n1 and n2 cannot know each other's new
+// addresses, so the election gets extra time.
 func TestProgressAllowsTimeToDiscoverMovedServers(t *testing.T) {
 	mustPass(t, stableCluster+"crash all\nmove n1\nmove n2\nrecover n1,n2\ncut n1 n2\n"+lateHealStep+"progress\n")
 }
@@ -91,8 +92,8 @@ func TestRecoverCancelsDelayedTriggers(t *testing.T) {
 	mustPass(t, stableCluster+"when n1 appends, after 2s: crash n1\nput a 1\nrecover all\nwait 5s\nexpect leader n1\n")
 }
 
-// A server stops once it has transferred leadership, which may happen after the
-// recovery.
+// A server that is shutting down stops once it has transferred leadership. That may
+// happen after the "recover" step, so the quorum must restart the server.
 func TestQuorumSurvivesPendingShutdown(t *testing.T) {
 	mustPass(t, stableCluster+"disk all sync=50ms\nresign n1\nrecover n1,n2\nprogress\nexpect members 3 alive within 5s\n")
 }

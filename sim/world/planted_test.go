@@ -441,8 +441,9 @@ func TestReadResultsAreCheckedAgainstLog(t *testing.T) {
 	}
 }
 
-// A check-and-set that succeeds at the wrong index contradicts only the other
-// operations, so the final linearizability check must catch it.
+// The test changes the outcome of a failed check-and-set to success after the run. Only
+// the other operations in the history contradict that outcome, so the final
+// linearizability check must catch it.
 func TestDetectsNonLinearizableHistoryAtEnd(t *testing.T) {
 	r := startCluster(t)
 	n1 := r.hostNamed("n1")

@@ -143,6 +143,8 @@ func (p *process) config() server.Config {
 	h.timing.applyRaft(&c.Raft)
 	if n := h.spec.snapshotEntries; n > 0 {
 		c.SnapshotEntries, c.SnapshotInterval = uint64(n), -1
+		// Keep few entries and send small chunks, so that followers often need a
+		// snapshot and each transfer takes several messages.
 		c.Raft.KeepEntries = max(1, n/4)
 		c.Raft.SnapshotPartBytes = 512
 	}
@@ -196,6 +198,7 @@ func (p *process) recordOffsetEffect() {
 // machine. A monotonic clock never goes back.
 func (p *process) jumpClock(d time.Duration) {
 	p.clock.offset += d
+	// If nextTick is 0, a tick is already waiting for the CPU; see tick.
 	if p.nextTick > 0 {
 		p.nextTick = never
 		p.scheduleTick()

@@ -26,7 +26,7 @@ import (
 type registryDriver struct {
 	proc        *process
 	state       *local.State
-	deadline    time.Duration // of the next tick, on the process's clock
+	deadline    time.Duration // time of the next tick, on the process's clock
 	servers     catalogClient
 	waiting     []func()       // calls waiting for a server to be known
 	checkEpochs map[string]int // by check ID; incremented to cancel the check's probe loop
@@ -108,7 +108,7 @@ func (d *registryDriver) startCheck(c local.Check) {
 	d.checkEpochs[c.ID]++
 	epoch := d.checkEpochs[c.ID]
 	h := d.proc.host
-	successes := 0 // consecutive successes; the agent ignores them below the check's threshold
+	successes := 0 // consecutive successes; the agent ignores them until they reach the check's threshold
 	var probe func()
 	probe = func() {
 		if d.checkEpochs[c.ID] != epoch {

@@ -113,6 +113,8 @@ func (f *forwardedRequest) send(e forward.Effects) {
 	}
 	event := forward.Responded
 	c.serve = func(at *process, reply func(any, error)) {
+		// A server that knows no leader says so in its response, and rejects a request
+		// that needs a leader.
 		if e.MayReject && at.server.Status().Address == "" {
 			if event = forward.RespondedLeaderless; f.needsLeader {
 				event = forward.Rejected

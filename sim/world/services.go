@@ -223,6 +223,8 @@ func (a *app) setStatus(status string) {
 // output returns the output of the instance's check. It changes with every setStatus
 // call.
 func (a *app) output(prefix string) string {
+	// The number of trailing dots makes the output differ even if the status is the
+	// same.
 	return prefix + a.status + strings.Repeat(".", a.statusUpdates%5)
 }
 

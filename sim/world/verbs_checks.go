@@ -33,7 +33,7 @@ func (r *runner) addCheck(st scenario.Step) error {
 			return false, nil
 		}
 		err := h.proc.registry.update(func(now time.Duration, s *local.State) error {
-			if h.savedRegistrations.hasCheck(id) { // an agent rejects an ID that another service uses
+			if h.savedRegistrations.hasCheck(id) { // remove the old check first, because an agent rejects a check ID that belongs to another service
 				if err := s.RemoveCheck(now, id); err != nil {
 					return err
 				}
@@ -79,6 +79,8 @@ func (r *runner) reload(st scenario.Step) error {
 		if h.proc == nil {
 			return false, nil
 		}
+		// Reloads records the agent's registrations now, and the deferred call checks
+		// them after the reload.
 		defer r.check.Services.Reloads(h.proc, n)()
 		return true, h.proc.registry.update(func(now time.Duration, s *local.State) error {
 			return errors.Join(s.ReplaceFileDefinitions(now, files, nil)...)

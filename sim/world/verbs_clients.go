@@ -203,6 +203,7 @@ func (r *runner) expectReply(st scenario.Step, op *history.Op) {
 	if want := cmp.Or(st.Named["outcome"], "ok"); want != "any" && op.Outcome.String() != want {
 		mismatch(want)
 	}
+	// An empty value= expects the key to be absent or empty.
 	if want, ok := st.Named["value"]; ok && (len(op.Found) != 1 || op.Found[0].Value != want) && (want != "" || len(op.Found) > 0) {
 		mismatch(fmt.Sprintf("%q", want))
 	}

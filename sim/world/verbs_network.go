@@ -28,7 +28,7 @@ func (r *runner) setLink(st scenario.Step) error {
 	})
 }
 
-// parseProfile returns f with the step's options applied.
+// parseProfile returns p with the step's options applied.
 func (r *runner) parseProfile(st scenario.Step, p profile) (_ profile, err error) {
 	if p.delay, err = st.Duration("delay", p.delay); err != nil {
 		return p, err
@@ -56,7 +56,8 @@ func (r *runner) parseProfile(st scenario.Step, p profile) (_ profile, err error
 	return p, nil
 }
 
-// injectIf injects and fires a lasting fault if on is true. Otherwise it returns nil.
+// injectIf injects and fires a lasting fault if enabled is true. Otherwise it returns
+// nil.
 func (w *world) injectIf(enabled bool, f fault.Kind) *injection {
 	if !enabled {
 		return nil

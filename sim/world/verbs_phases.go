@@ -64,8 +64,8 @@ func (r *runner) recover(st scenario.Step) error {
 }
 
 // canElect reports whether the hosts form a majority of the latest configuration that
-// they know. A server can be missing only because it lost its disk, since servers that
-// left have been restarted.
+// they know. It is called after "recover all", which restarts even the servers that
+// left, so a server can be missing only because it lost its disk.
 func (r *runner) canElect(hs []*host) bool {
 	var latest server.Status
 	for _, h := range hs {
@@ -168,6 +168,8 @@ func (r *runner) progress(scenario.Step) error {
 		return nil
 	}
 	r.workloads().StopClients()
+	// Before the election's time limit starts, allow time for the servers to find each
+	// other's addresses.
 	r.runUntil(r.now+check.BoundFound, func() bool { r.restartQuorum(); return r.quorumHasLeader() || r.quorumKnowsAddresses() })
 	for _, stage := range []struct {
 		rule    *check.Rule
@@ -182,7 +184,7 @@ func (r *runner) progress(scenario.Step) error {
 		start := r.now
 		holds := func() bool { r.restartQuorum(); return stage.holds() }
 		ok := r.runUntil(r.now+stage.timeout, holds)
-		if !ok && stage.timeout == check.BoundGossip { // each reconnect attempt picks one dead member at random
+		if !ok && stage.timeout == check.BoundGossip { // each reconnect attempt picks one dead member at random, so allow BoundGossip for each
 			ok = r.runUntil(r.now+time.Duration(r.maxDeadMembers()-1)*check.BoundGossip, holds)
 		}
 		if !ok {

@@ -121,6 +121,8 @@ func (m *wanMember) seesAlive(other *host) bool {
 // rejoin joins any servers that are missing from the pool, and schedules its next call.
 func (m *wanMember) rejoin() {
 	m.directory.Update(m.core.Members(), m.core.RTT)
+	// If only the local datacenter is known, contact the saved peers in other
+	// datacenters.
 	if len(m.directory.Names()) == 1 {
 		for _, h := range m.proc.host.wanPeers {
 			m.core.Join(m.proc.now(), netip.AddrPortFrom(h.gossip.Addr(), portWAN))

@@ -107,6 +107,7 @@ func (p *process) runQuery(v *state.View, q *catalog.Query, rng *rand.Rand, done
 	try = func() {
 		missing := ""
 		e := v.Catalog.Execute(q, source, catalog.Elsewhere{
+			// The first name is the local datacenter.
 			Nearest: p.wan.directory.Names()[1:],
 			Ask: func(dc string, _ *catalog.Query) ([]catalog.Instance, error) {
 				a, ok := results[dc]

@@ -165,6 +165,8 @@ func panicFrames(stack string) string {
 		stack = rest
 	}
 	lines := strings.Split(stack, "\n")
+	// Skip the two lines of the panic call itself, and keep at most six frames of two
+	// lines each.
 	return strings.Join(lines[min(2, len(lines)):min(14, len(lines))], "\n")
 }
 

@@ -114,7 +114,8 @@ func (c *Client) Of(peer string) (coord Coordinate, ok bool) {
 }
 
 // updateVivaldi takes one step along the spring (vivaldi 3.4). The member with the
-// larger error takes the larger step.
+// larger error takes the larger step. The float64 conversions, here and elsewhere in
+// the package, prevent fused multiply-adds; see the package comment.
 func (c *Client) updateVivaldi(other *Coordinate, rtt float64) {
 	distance := c.coord.DistanceTo(*other).Seconds()
 	sampleError := math.Abs(distance-rtt) / rtt

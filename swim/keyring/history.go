@@ -29,7 +29,8 @@ const (
 	// maxRecords is the number of keys that a history tracks. The oldest record is
 	// dropped to make room.
 	maxRecords = 1024
-	// MaxHistory is the maximum size of an encoded History, in bytes.
+	// MaxHistory is the maximum size of an encoded History, in bytes. It allows for a
+	// short header and, per record, a length byte, a digest and a 10-byte uvarint.
 	MaxHistory = 8 + maxRecords*(1+len(digest{})+10)
 
 	historyVersion = 1
@@ -122,6 +123,7 @@ func DecodeHistory(b []byte) (h History, err error) {
 	if v := r.Byte(); v != historyVersion {
 		r.Fail(fmt.Errorf("%w: version %d", wire.ErrValue, v))
 	}
+	// The shortest record is a length byte, a digest and a one-byte count.
 	n := r.Count(2 + len(digest{}))
 	if n > maxRecords {
 		r.Fail(fmt.Errorf("%w: %d records, limit is %d", wire.ErrTooLong, n, maxRecords))

@@ -24,6 +24,8 @@ func applySteps(t testing.TB, steps string) (r *Ring, h History) {
 }
 
 func TestCatchUpAppliesMissedRemovals(t *testing.T) {
+	// local and peer are steps for applySteps. want lists the resulting keys, primary
+	// first.
 	for _, c := range []struct{ local, peer, want string }{
 		{"+b!b", "+b!b-a", "b"},
 		{"+b", "+b!b-a", "b"},

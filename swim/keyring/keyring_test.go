@@ -175,6 +175,7 @@ func TestKeyIsNeverPrinted(t *testing.T) {
 	slog.New(slog.NewTextHandler(&out, nil)).Info("x", "key", k, "ring", Request{Use, k})
 	slog.New(slog.NewJSONHandler(&out, nil)).Info("x", "key", k, "ring", Request{Use, k})
 	json.NewEncoder(&out).Encode(Request{Use, k})
+	// The key's bytes as text, base64, hexadecimal and decimal.
 	for _, form := range []string{"SSSS", "U1NT", "5353", "83 83"} {
 		if strings.Contains(out.String(), form) {
 			t.Errorf("key material %q appears in output %s", form, out.String())

@@ -88,6 +88,7 @@ func AppendReply(dst []byte, reply Reply) []byte {
 func DecodeReply(b []byte) (Reply, error) {
 	r := wire.NewReader(b)
 	reply := Reply{Err: r.String(maxErrLen)}
+	// The shortest key is a length byte and 16 bytes.
 	n := r.Count(1 + 16)
 	if n > MaxKeys {
 		r.Fail(fmt.Errorf("%w: %d keys, limit is %d", wire.ErrTooLong, n, MaxKeys))

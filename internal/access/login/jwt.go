@@ -42,6 +42,7 @@ func (j *jwt) prepare(n network.Network) error {
 		j.JWTSupportedAlgs = algorithms
 	}
 	j.BoundIssuer = cmp.Or(j.BoundIssuer, j.OIDCDiscoveryURL)
+	// min(len(x), 1) is 1 if x is set, so the sum counts the key sources.
 	if min(len(j.JWTValidationPubKeys), 1)+min(len(j.JWKSURL), 1)+min(len(j.OIDCDiscoveryURL), 1) != 1 {
 		return errors.New("Config needs exactly one of JWTValidationPubKeys, JWKSURL and OIDCDiscoveryURL")
 	}

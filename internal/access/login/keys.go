@@ -138,6 +138,7 @@ func publicKey(jwk object) crypto.PublicKey {
 	case kty == "OKP" && crv == "Ed25519":
 		return ed25519.PublicKey(field("x"))
 	case kty == "EC" && curve != nil && len(field("x")) == coordinateSize(curve):
+		// The prefix 4 marks an uncompressed point (SEC 1, 2.3.3).
 		if key, err := ecdsa.ParseUncompressedPublicKey(curve, slices.Concat([]byte{4}, field("x"), field("y"))); err == nil {
 			return key
 		}

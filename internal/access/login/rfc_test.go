@@ -97,6 +97,8 @@ func TestLeewayUnitsAndLimit(t *testing.T) {
 				t.Errorf("%s %s: unexpected Check result: %v", name, c.value, err)
 			}
 			total, claims, direction := max(c.want, 0), `{"exp":2000000}`, time.Duration(1)
+			// The default clock skew of one minute applies unless ClockSkewLeeway is
+			// nonzero.
 			if name != "ClockSkewLeeway" || c.want == 0 {
 				total += time.Minute
 			}

@@ -112,7 +112,8 @@ func (a *ACL) setToken(p access.Purpose, secret string) {
 	a.Tokens[p] = strings.TrimSpace(secret)
 }
 
-// mergeLegacy fills in the values that were set only through legacy keys.
+// mergeLegacy fills in the values that were set only through legacy keys. It also sets
+// Enabled, which the legacy key acl_datacenter implies.
 func (a *ACL) mergeLegacy(legacy ACL) {
 	a.Primary, a.TokenTTL = cmp.Or(a.Primary, legacy.Primary), cmp.Or(a.TokenTTL, legacy.TokenTTL)
 	a.DefaultPolicy, a.DownPolicy = cmp.Or(a.DefaultPolicy, legacy.DefaultPolicy), cmp.Or(a.DownPolicy, legacy.DownPolicy)
@@ -145,7 +146,9 @@ func (b *builder) finishACL(Environment) (warnings []string, _ error) {
 	}
 	a.Primary = strings.ToLower(cmp.Or(a.Primary, b.Node.Datacenter))
 	a.DefaultPolicy, a.DownPolicy = cmp.Or(a.DefaultPolicy, "allow"), cmp.Or(a.DownPolicy, string(acl.DownExtend))
-	a.TokenTTL = cmp.Or(a.TokenTTL, defaultTokenTTL) // a token is cached together with its roles and policies
+	a.TokenTTL = cmp.Or(a.TokenTTL, defaultTokenTTL)
+	// A token is cached together with its roles and policies, so the shortest of the
+	// three TTLs applies.
 	a.TokenTTL = max(time.Second, min(a.TokenTTL, cmp.Or(b.acl.policyTTL, a.TokenTTL), cmp.Or(b.acl.roleTTL, a.TokenTTL)))
 	for p, secret := range a.Tokens {
 		if err := access.CheckSecret(secret); err != nil {

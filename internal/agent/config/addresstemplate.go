@@ -88,6 +88,7 @@ type interfaces []Interface
 
 // templateFuncs returns the functions available in address templates.
 func templateFuncs(all interfaces) template.FuncMap {
+	// RFC 6890 lists all special-purpose address ranges, including the private ones.
 	public := func(i Interface) bool { return !inAny(i.Address.Addr(), rfcNetworks["6890"]) }
 	private := func(i Interface) bool { return !public(i) }
 	usable := all.filter(func(i Interface) bool { return interfaceFlags["up"](i) && interfaceFlags["forwardable"](i) })

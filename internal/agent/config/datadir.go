@@ -32,6 +32,7 @@ func (b *builder) isStateFile(name string, env Environment) bool {
 	}
 	var members map[string]json.RawMessage
 	if json.Unmarshal(text, &members) != nil {
+		// Valid JSON that is not an object cannot be a configuration.
 		return json.Valid(text) // a file with a syntax error is loaded, so that the error is reported
 	}
 	keys := b.keys()

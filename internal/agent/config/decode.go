@@ -255,7 +255,7 @@ func duration(p *time.Duration) setting {
 			d.fail(v.Offset, "expected a duration with a unit, such as \"%ss\", found %v", v.Text, v)
 			return
 		}
-		if !d.expectKind(v, hcl.String) || v.Text == "" { // some clients send every key
+		if !d.expectKind(v, hcl.String) || v.Text == "" { // treat "" as unset: some clients send every key
 			return
 		}
 		t, err := time.ParseDuration(v.Text)

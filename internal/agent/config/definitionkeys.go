@@ -78,7 +78,7 @@ func checkKeys(check *parsedCheck) table {
 		"token":      secret(text(&check.token)),
 		"proxy_http": unsupported(noMesh),
 		"os_service": {ignoredBecause: noOSService, set: func(_ *decoder, v *hcl.Value) {
-			if v.True || v.Kind != hcl.Bool && !isBlank(v) { // some clients send every key
+			if v.True || v.Kind != hcl.Bool && !isBlank(v) { // ignore a blank value: some clients send every key
 				check.err = errors.New(noOSService)
 			}
 		}},
@@ -130,12 +130,14 @@ func readCheck(d *decoder, v *hcl.Value) (r parsedCheck, ok bool) {
 	return r, ok
 }
 
-// definition decodes the object v into def and reports whether it succeeded. Each field
-// that def recognizes is passed to def, unless t has a setter for it.
+// definition decodes the object v into def and reports whether it succeeded. A field
+// that has a setter in t is stored by that setter. Any other field that def recognizes
+// is stored by def.UnmarshalJSON.
 func (d *decoder) definition(v *hcl.Value, def json.Unmarshaler, t table) bool {
 	for _, m := range mergeBlocks(v).Members {
 		key, listed := t.find(m.Key)
 		if !listed && setField(def, m.Key, &hcl.Value{}) == nil { // test whether def knows the key; a null value changes nothing
+			// The key is not in t, so assume that its value may be a secret.
 			key, t[m.Key] = m.Key, setting{secret: true}
 		}
 		if s, ok := t[key]; ok && (s.set == nil || d.forAPI && s.ignoredBecause != "") {
@@ -188,6 +190,7 @@ func ReadServices(name string) (services []api.ServiceDefinition, hasChecks bool
 	}})
 	for _, m := range mergeBlocks(tree).Members {
 		key := foldKey(m.Key)
+		// Suggest a key only if it is at most 2 edits away.
 		switch suggestion := spelling.NearestWithin(2, key, []string{"service", "services"}, nil); {
 		case isNull(m.Value):
 		case key == "service" || key == "services":

@@ -362,6 +362,7 @@ func (b *builder) httpKeys() table {
 }
 
 func (b *builder) addBlockedEndpoint(s string) error {
+	// A prefix of "/v1/", such as "/" or "/v1", blocks the whole API.
 	if s != "" && strings.HasPrefix("/v1/", s) {
 		s = "/v1/"
 	}

@@ -67,8 +67,8 @@ func osInterfaces() ([]Interface, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Only Linux has this file. On other systems, no interface is marked as the
-	// default.
+	// Only Linux has this file, in which the default route has the destination
+	// 00000000. On other systems, no interface is marked as the default.
 	routes, _ := os.ReadFile("/proc/net/route")
 	var out []Interface
 	for _, i := range all {

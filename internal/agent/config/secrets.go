@@ -68,6 +68,8 @@ func maskLine(line string) string {
 		switch {
 		case len(word) == 1 && strings.Contains("{}[],=:", word):
 			show, inList = true, word == "[" || word == "," && inList
+		// The word is a key: either a known one, or a harmless name followed by '=',
+		// ':' or '{'.
 		case !isValue && (!inList || known) && keyName.MatchString(word) && (known || strings.IndexAny(rest, "=:{") == 0 && isHarmless(text)):
 			show, key, inList = true, text, false
 		case isValue || inList:

@@ -120,6 +120,8 @@ func (l *tlsLayer) setCiphers(s string) error {
 	l.Ciphers = nil
 	for name := range strings.FieldsSeq(strings.ReplaceAll(s, ",", " ")) {
 		i := slices.IndexFunc(known, func(c *tls.CipherSuite) bool {
+			// Also accept the older ChaCha20-Poly1305 names, which lack the _SHA256
+			// suffix.
 			return c.Name == name || strings.HasSuffix(name, "POLY1305") && c.Name == name+"_SHA256"
 		})
 		if i < 0 {

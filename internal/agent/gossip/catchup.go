@@ -113,7 +113,7 @@ func (g *Guard) catchUp(ctx context.Context, n network.Network, to netip.AddrPor
 		return err
 	}
 	g.applyHistory(reply.Keys, peerHistory)
-	if g.twin != nil && g.twin.HasKeys() { // as in Do; the WAN pool may be unreachable
+	if g.twin != nil && g.twin.HasKeys() { // update the twin too, as Do does: the WAN pool may be unreachable
 		g.twin.applyHistory(reply.Keys, peerHistory)
 	}
 	return nil
@@ -144,6 +144,8 @@ func (g *Guard) replacePrimary(ctx context.Context, n network.Network, to netip.
 			break
 		}
 	}
+	// If none of the ring's keys helped, try the configured key, unless it is too old
+	// to use, was already tried, or was removed.
 	if spare := g.retainedSpare; spare != nil && g.ring.Load() == rejected && time.Now().Before(g.retainedUntil) && !rejected.Has(spare.Primary()) && !g.wasRemoved(spare.Primary()) {
 		_ = g.catchUp(ctx, n, to, spare) // the caller reports the rejection
 	}

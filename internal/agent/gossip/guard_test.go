@@ -71,6 +71,8 @@ func TestDatagramsBetweenAgents(t *testing.T) {
 		{"upgrade, incoming on too early", sendingPlaintext(guard("dc1", k1)), guard("dc1", k1), dropUnencrypted},
 	} {
 		b, _ := c.from.seal(keyring.Datagram, keyring.Nonce{}, []byte("\x01gossip"))
+		// Send a rejected datagram three times to check that every drop is counted. An
+		// accepted one is sent once, because a repeat could be dropped as a replay.
 		for range 3 {
 			got, ok := c.to.openDatagram(peerAddr, bytes.Clone(b))
 			if c.wantDropReason == "" && (!ok || string(got) != "\x01gossip") {

@@ -79,8 +79,8 @@ func (p *Pool) saveMembers(k knownMembers) error {
 
 const joinTimeout = 10 * time.Second // for one member, or for one DNS lookup
 
-// jitter returns a random duration near d, so that agents that started together do not
-// keep retrying at the same moment.
+// jitter returns a random duration in [d/2, 3d/2), so that agents that started together
+// do not keep retrying at the same moment.
 func (p *Pool) jitter(d time.Duration) time.Duration { return d/2 + p.join.Rand.Duration(d) }
 
 // targets returns the addresses to join: the configured ones first, then those of the
@@ -111,7 +111,7 @@ func (p *Pool) JoinCluster(ctx context.Context, onContacted func()) error {
 		if err == nil {
 			onContacted()
 		}
-		if n > 0 || err == nil { // without an error, this agent is the only target
+		if n > 0 || err == nil { // n == 0 without an error means that this agent is the only target
 			p.log.Info("agent: joined the gossip pool", "peers", n)
 			p.mergeSplitPools(ctx, targets)
 			return nil
@@ -177,7 +177,7 @@ func (p *Pool) mergeSplitPools(ctx context.Context, initial []string) {
 }
 
 // missingAddrs resolves targets and returns a random sample of the addresses at which
-// no live or failed member is known. See [join.Missing].
+// no live or failed member is known. See [join.UnjoinedAddrs].
 func (p *Pool) missingAddrs(ctx context.Context, targets []string, aliases map[netip.AddrPort]bool) (list []netip.AddrPort) {
 	for _, t := range targets {
 		addrs, _ := p.resolve(ctx, t)

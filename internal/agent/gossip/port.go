@@ -185,7 +185,7 @@ func (port *Port) StartStreams(ctx context.Context, ss []swim.Stream, reply func
 				b, err := port.exchange(ctx, s)
 				reply(s.ID, b, err)
 				if err == nil && swim.IsPushPull(s.Data) && port.Guard.Encrypts() {
-					_ = port.Guard.catchUp(ctx, port.net, s.To, port.Guard.ring.Load()) // the next exchange tries again
+					_ = port.Guard.catchUp(ctx, port.net, s.To, port.Guard.ring.Load()) // on failure, the next exchange tries again
 				}
 			}()
 		default:

@@ -129,6 +129,8 @@ func TestTotalConnectionLimit(t *testing.T) {
 // descriptors for its log.
 func TestConnectionLimitsLeaveReservedFiles(t *testing.T) {
 	for _, n := range []OpenFiles{256, 1024, 4096, 1 << 20} {
+		// Assume a server with two DNS addresses and two gossip pools. 4352 is
+		// transport.MaxAgentConns plus transport.ReservedConns.
 		conns := n.HTTPConns(true) + n.ServerPortConns(4352) + 2*n.DNSConns(2, 512) + 2*n.GossipConns(128)
 		if remaining := int(n) - conns; remaining < reservedFiles || n.HTTPConns(true) < 64 || n.HTTPConns(false) <= n.HTTPConns(true) {
 			t.Errorf("limit of %d files leaves %d for the agent and %d for HTTP, which is too few", n, remaining, n.HTTPConns(true))

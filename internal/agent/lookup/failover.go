@@ -41,6 +41,8 @@ func (s *Source) Elsewhere(ctx context.Context, nearest []string) catalog.Elsewh
 	return catalog.Elsewhere{Nearest: nearest, Ask: func(dc string, q *catalog.Query) ([]catalog.Instance, error) {
 		timeout := time.Until(deadline) / 2
 		failedAt, ok := s.lastTimeout.Load(dc)
+		// A penalized timeout is not recorded below, so the penalty expires and a later
+		// query gets the full timeout.
 		penalized := ok && time.Since(failedAt.(time.Time)) < penaltyPeriod
 		if penalized {
 			timeout = min(timeout, penaltyTimeout)
@@ -84,6 +86,7 @@ func addQueryFilters(v url.Values, q *catalog.ServiceQuery) url.Values {
 		v.Set("passing", "")
 	}
 	for _, tag := range q.Tags {
+		// The API cannot express a negated tag.
 		if tag != "" && !strings.HasPrefix(tag, "!") {
 			v.Add("tag", tag)
 		}

@@ -103,7 +103,7 @@ func (s *Source) Service(ctx context.Context, dc, name string) ([]catalog.Instan
 // such query.
 func (s *Source) Query(ctx context.Context, rng *rand.Rand, dc, name string, source catalog.QueryClient) (*dns.QueryAnswer, error) {
 	if s.isLocal(dc) {
-		if release, ok := s.limiter.acquire(name + ".query"); ok { // the query may fail over
+		if release, ok := s.limiter.acquire(name + ".query"); ok { // limited because the query may fail over to another datacenter
 			defer release()
 			return s.Source.Query(s.withMaxStale(ctx), rng, dc, name, source)
 		}

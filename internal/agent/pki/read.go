@@ -39,6 +39,7 @@ func readFile(name string) ([]byte, error) {
 // parse returns the certificates in PEM data, of which there must be at least one.
 // Unlike pem.Decode, it treats a corrupt block as an error.
 func parse(data []byte) (certs []*x509.Certificate, err error) {
+	// unmatched counts the BEGIN and END lines that belong to no decoded block.
 	unmatched := len(pemBoundary.FindAllIndex(data, -1))
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		unmatched -= 2

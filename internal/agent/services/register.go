@@ -74,7 +74,7 @@ func (r *Registry) RegisterService(ctx context.Context, def api.ServiceDefinitio
 	if err != nil {
 		return api.Invalidf("%v", err)
 	}
-	defer r.awaitCatalog(ctx, cmp.Or(def.ID, def.Name)) // after the lock is released
+	defer r.awaitCatalog(ctx, cmp.Or(def.ID, def.Name)) // deferred first, so it runs after the unlock
 	r.definitionMu.Lock()
 	defer r.definitionMu.Unlock()
 	var removed []string

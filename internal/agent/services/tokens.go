@@ -17,6 +17,7 @@ import (
 // not stored with a definition, so that a new default token also applies to existing
 // definitions.
 func requestToken(ctx context.Context) string {
+	// Origin is empty only for a token that came with the request.
 	if c := access.FromContext(ctx); c.Origin == "" {
 		return c.Secret
 	}
@@ -59,6 +60,8 @@ func (r *Registry) splitByToken(reg catalog.Registration) (parts []*tokenRegistr
 		p.Checks = append(p.Checks, check)
 	}
 	if !reg.SkipNodeUpdate {
+		// The node update gets its own write, unless neither it nor the first part has
+		// a token.
 		if nodeToken := r.agentToken(); len(parts) == 0 || nodeToken != parts[0].token || nodeToken.Secret != "" {
 			parts = slices.Insert(parts, 0, &tokenRegistration{nodeToken, catalog.Registration{Node: reg.Node}})
 		}

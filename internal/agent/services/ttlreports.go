@@ -69,6 +69,7 @@ func (r *Registry) persistReports(ctx context.Context) {
 			<-r.loop.Done // the loop has exited, so the state is safe to access
 			saved = savedReports{Whole: true, Checks: r.state.Reports(r.loop.Now())}
 		}
+		// Write an empty list only once, to clear the previous reports.
 		if len(saved.Checks) > 0 || lastCount > 0 {
 			saved.At, lastCount = time.Now(), len(saved.Checks)
 			r.writeReports(saved)

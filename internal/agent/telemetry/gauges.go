@@ -28,7 +28,8 @@ func RuntimeGauges() []api.Gauge {
 }
 
 // GossipGauges returns the counters of a gossip pool, labeled with the pool's name.
-// dropped counts the messages that were dropped before they reached the core.
+// dropped counts the messages that were dropped before they reached the core;
+// GossipGauges modifies it by adding the core's own drop counts.
 func GossipGauges(name string, st swim.Stats, dropped map[string]uint64) []api.Gauge {
 	var list []api.Gauge
 	add := func(metric string, value uint64) {

@@ -28,7 +28,7 @@ func (s *Statsd) Lines(m api.Metrics) []string {
 	var out []string
 	for _, g := range m.Gauges {
 		if strings.Contains(strings.TrimPrefix(g.Name, "consul."), ".runtime.") {
-			continue // an alias of another gauge that includes the hostname
+			continue // an alias of another gauge, with the hostname already in its name
 		}
 		name, tags := s.name(g.Name, s.Host, g.Labels)
 		out = append(out, fmt.Sprintf("%s:%g|g%s", name, g.Value, tags))

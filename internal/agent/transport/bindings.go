@@ -14,9 +14,10 @@ import (
 	"praetor/internal/wan"
 )
 
-// A binding associates a datacenter name with the cluster that owns it; see package
-// wan.
-const maxBindingsSize = 4 << 20 // bytes in a wan.Message
+// maxBindingsSize is the maximum size of an encoded wan.Message, which carries
+// bindings. A binding associates a datacenter name with the cluster that owns it; see
+// package wan.
+const maxBindingsSize = 4 << 20
 
 // ErrNoBindings means that a server accepted the connection and closed it without
 // responding, as older releases do.

@@ -105,6 +105,8 @@ func (p *requestPath) send(request string) string {
 	if _, err := io.WriteString(p.conn, request); err != nil {
 		p.Fatal(err)
 	}
+	// A request that ends in "half" has a truncated body (see truncatedBody), so signal
+	// that no more data will follow.
 	if strings.HasSuffix(request, "half") {
 		_ = p.conn.(*net.TCPConn).CloseWrite()
 	}

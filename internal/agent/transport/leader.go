@@ -92,10 +92,11 @@ func (s *sender) probe(identity roster.Identity, server netip.AddrPort) forward.
 	defer resp.Body.Close()
 	var result forward.ProbeResult
 	result.OK = json.NewDecoder(io.LimitReader(resp.Body, maxProbeResponse)).Decode(&result.Leader) == nil
-	if resp.StatusCode == http.StatusTooManyRequests { // an older server that is busy, not dead
+	if resp.StatusCode == http.StatusTooManyRequests { // an older server that is rate limiting; assume that it has a leader
 		result = forward.ProbeResult{OK: true, Leader: server}
 	}
 	if result.LeaderAge, err = time.ParseDuration(resp.Header.Get(headerLeaderAge)); err != nil {
+		// A negative age means unknown: older releases do not send the header.
 		result.LeaderAge = -1
 	}
 	return result

@@ -109,9 +109,9 @@ func (l *link) retire() bool {
 	return true
 }
 
-// connectAndSend opens a connection and sends the message first, followed by further
-// messages until the connection breaks or goes idle. If this server's credentials
-// change, it returns the next message, to be sent on a new connection.
+// connectAndSend opens a connection and sends the message in first, then further
+// messages until the connection breaks or linkIdleTimeout expires. If this server's
+// credentials change, it returns the next message, to be sent on a new connection.
 func (l *link) connectAndSend(first server.PeerMessage) (next *server.PeerMessage) {
 	credentials := l.links.dialer.credentials()
 	ctx, cancel := context.WithTimeout(l.links.ctx, linkDialTimeout)
@@ -167,6 +167,7 @@ func (l *link) connectAndSend(first server.PeerMessage) (next *server.PeerMessag
 func (l *link) write(w *bufio.Writer, m server.PeerMessage) error {
 	var buf []byte
 	for {
+		// Reserve four bytes for the frame's length prefix.
 		buf = server.AppendPeer(append(buf[:0], 0, 0, 0, 0), m.Body)
 		binary.BigEndian.PutUint32(buf, uint32(len(buf)-4))
 		if _, err := w.Write(buf); err != nil {

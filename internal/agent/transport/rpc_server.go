@@ -122,6 +122,7 @@ const maxNodeName = 512
 // coordinateHandler returns the handler for requests from Servers.UpdateCoordinate.
 func coordinateHandler(cluster Cluster) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
+		// The extra 8 bytes leave room for the length of the name.
 		b, err := io.ReadAll(http.MaxBytesReader(w, req.Body, maxNodeName+coordinate.Size+8))
 		if err == nil {
 			r := wire.NewReader(b)

@@ -15,9 +15,9 @@ import (
 
 // maxInFlight limits the concurrent requests to one datacenter. If the datacenter is
 // unreachable, each request takes a long time to fail. Client agents send these
-// requests over the same connections as local requests, and those connections allow
-// four times this many. Blocking queries do not count, because they use other
-// connections.
+// requests over the same connections as local requests, so without a limit they could
+// crowd out the local ones. Each such connection allows four times this many requests.
+// Blocking queries do not count, because they use other connections.
 const maxInFlight = 4096
 
 // Traffic holds statistics for the requests to one datacenter since the agent started.

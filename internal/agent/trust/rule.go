@@ -39,6 +39,7 @@ func (p *Policy) assess(caller *Caller) {
 	leaf := caller.presented.chain[0]
 	caller.nameErr = leaf.VerifyHostname(p.serverName())
 	caller.isServerCert = caller.nameErr == nil || slices.ContainsFunc(leaf.DNSNames, func(name string) bool {
+		// A server's name has the form server.DATACENTER.DOMAIN.
 		labels := strings.Split(name, ".")
 		return len(labels) > 2 && strings.EqualFold(name, pki.ServerName(labels[1], p.cfg.DNS.Domain))
 	})

@@ -172,6 +172,8 @@ func TestConnectionAdmission(t *testing.T) {
 			{"name lan=b auto", strict + " lan=a auto", "request", "no certificate was presented"},
 		} {
 			got := connect(must(newTestPolicy(dir, c.caller)), must(newTestPolicy(dir, c.server)), c.kind)
+			// A want that contains a space is part of an error message; "TLS" and
+			// "plain" must match exactly.
 			if wantErr := strings.Contains(c.want, " "); got != c.want && !(wantErr && strings.Contains(got, c.want)) {
 				t.Errorf("%s from %q to %q: got %q, want %q", c.kind, c.caller, c.server, got, c.want)
 			}
@@ -191,7 +193,9 @@ func TestProofIsBoundToSessionAndRole(t *testing.T) {
 		must(in.Read(make([]byte, 1)))
 		toCaller, hello := tls.Server(in, p.serverConfig()), make([]byte, 1+len(proof{}))
 		must(io.ReadFull(toCaller, hello))
+		// Echo the caller's proof, followed by an empty rejection frame.
 		must(toCaller.Write(append(hello[1:], 0, 0, 0, 0)))
+		// Replay the caller's protocol byte and proof in a new session with the server.
 		go func() { _, _, err := p.Accept(far); errs <- err }()
 		must(out.Write([]byte{startTLS}))
 		must(tls.Client(out, &tls.Config{InsecureSkipVerify: true}).Write(hello))

@@ -168,6 +168,7 @@ func (m *mapChecker) isExplained(p token.Pos) bool {
 // statement sorts.
 func (m *mapChecker) isSortedLater(loop *ast.RangeStmt, after []ast.Stmt) bool {
 	body := loop.Body.List
+	// The append may be wrapped in an if statement without an else.
 	if len(body) == 1 {
 		if f, ok := body[0].(*ast.IfStmt); ok && f.Else == nil {
 			body = f.Body.List

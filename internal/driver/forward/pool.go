@@ -89,6 +89,8 @@ const promote, demote = -1, 1
 func (p *Pool) reorder(moved *member, direction int) {
 	rank := func(m *member) (n int) {
 		if m.avoided {
+			// A gap of 3 keeps a promoted avoided server (2) behind a demoted normal
+			// one (1).
 			n = 3
 		}
 		if m == moved {
@@ -166,8 +168,8 @@ func (p *Pool) probeAll(now time.Duration, e *Effects) {
 }
 
 // findResponsive returns the first server other than except that has responded to a
-// probe since the given time, or nil. If needLeader is true, the server must also have
-// a leader.
+// probe since the given time, or nil. A response counts only for probeValidity plus the
+// server's round-trip time. If needLeader is true, the server must also have a leader.
 func (p *Pool) findResponsive(now, since time.Duration, except *member, needLeader bool) *member {
 	for _, m := range p.members {
 		if m != except && m.probeRespondedAt.atOrAfter(max(since, now-probeValidity-m.rtt)) && !(needLeader && m.leaderlessSince.set) {

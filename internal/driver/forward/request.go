@@ -119,6 +119,7 @@ func (r *Request) endAttempt(now time.Duration, event Event, e *Effects) {
 	switch event {
 	case Responded:
 		p.recordResponse(m)
+		// If other servers failed first, send later requests straight to this one.
 		if len(r.tried) > 0 {
 			p.reorder(m, promote)
 		}
@@ -251,8 +252,10 @@ func (r *Request) findReplacement(now time.Duration) *member {
 	case repeatable:
 		grace = readGrace
 	case leaderAge < leaderPropagationDelay:
+		// The current server may not have learned of the new leader yet.
 		return nil
 	case leaderAge < recentElectionWindow && other.leader != m.Addr:
+		// Another server was elected recently, which explains the delay.
 		grace = electionGrace
 	case r.opts.Stream:
 		return nil // the upload itself may be delaying the probes

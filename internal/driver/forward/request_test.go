@@ -30,7 +30,7 @@ type fakeServer struct {
 	silent    bool          // probes get no response
 	rtt       time.Duration // round-trip time of a probe
 	leader    int           // the leader's server number; 0 means none
-	leaderAge time.Duration // the leader's age at time 0
+	leaderAge time.Duration // the leader's age at time 0; negative if it is elected later
 }
 
 var (

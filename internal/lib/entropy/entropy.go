@@ -73,6 +73,7 @@ func (s Source) UUID() string {
 
 // UUID formats random bytes as a UUID (RFC 9562, version 4).
 func UUID(b [16]byte) string {
+	// Set the version and variant bits.
 	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }

@@ -39,6 +39,7 @@ func newParser(text []byte, json bool) (*parser, error) {
 		p.pos = len("\ufeff")
 	}
 	for i, r := range p.text {
+		// RuneError means invalid UTF-8 unless the input really contains U+FFFD.
 		if r == utf8.RuneError && !bytes.HasPrefix(text[i:], []byte("\ufffd")) {
 			return nil, errorAt(i, "invalid UTF-8")
 		}

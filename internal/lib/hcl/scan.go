@@ -160,8 +160,11 @@ func unescape(s string) (string, int, error) {
 		if r, ok := escapes[s[1]]; ok {
 			return r, 2, nil
 		}
+		// The length is the backslash, the letter and the hex digits. It is 2 for an
+		// unknown letter, which hexRune rejects.
 		length := 2 + map[byte]int{'x': 2, 'u': 4, 'U': 8}[s[1]]
 		if r, ok := hexRune(s, length); ok {
+			// Combine a UTF-16 surrogate pair, as in JSON.
 			if low, ok := hexRune(s[length:], 6); ok && utf16.IsSurrogate(r) && strings.HasPrefix(s[length:], `\u`) {
 				return string(utf16.DecodeRune(r, low)), length + 6, nil
 			}

@@ -72,6 +72,7 @@ func (v *Value) MarshalJSON() ([]byte, error) {
 	case String:
 		return json.Marshal(v.Text)
 	case List:
+		// Copy into a non-nil slice so that an empty list encodes as [], not null.
 		return json.Marshal(append([]*Value{}, v.Items...))
 	case Object:
 		object := make(map[string]*Value, len(v.Members))

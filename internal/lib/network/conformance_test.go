@@ -87,6 +87,8 @@ func testStream(t *testing.T, n network.Network) {
 	}
 	go func() {
 		defer client.Close()
+		// The wrappers hide WriteTo and ReadFrom, so that the data is written in
+		// 7001-byte pieces.
 		io.CopyBuffer(struct{ io.Writer }{client}, struct{ io.Reader }{bytes.NewReader(want)}, make([]byte, 7001))
 	}()
 	if got := must(io.ReadAll(server)); !bytes.Equal(got, want) {

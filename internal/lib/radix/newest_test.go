@@ -66,6 +66,8 @@ func TestNewestVisitsFewNodes(t *testing.T) {
 		tree = txn.Commit()
 	}
 	for name, tree := range map[string]Tree[uint64]{"written one by one": tree, "bulk-loaded": reload(tree)} {
+		// Each prefix maps to the newest key under it, or to "" if the test does not
+		// check the result.
 		for prefix, newestKey := range map[string]string{"": keys[len(keys)-1], "app/": keys[len(keys)-1], keys[0][:8]: ""} {
 			visited := 0
 			got := tree.Newest(prefix, 0, func(timestamp uint64) uint64 { visited++; return timestamp })

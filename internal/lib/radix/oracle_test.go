@@ -125,8 +125,8 @@ func checkAgainstOracle(t *testing.T, k keyspace, tree Tree[int], o oracle) {
 	checkIter(t, "Range", tree.Range(key, to), ranged, o)
 }
 
-// checkIter checks that seq yields the wanted keys, both when run to completion and
-// when stopped halfway.
+// checkIter checks that seq starts with the wanted keys. It runs seq twice, stopping
+// first after all of those keys and then after half of them.
 func checkIter(t *testing.T, op string, seq iter.Seq2[string, int], want []string, o oracle) {
 	t.Helper()
 	for _, stop := range []int{len(want), len(want) / 2} {

@@ -27,7 +27,7 @@ func TestSinceFindsAllNewerEntries(t *testing.T) {
 			}
 			for key, v := range o {
 				if old, ok := tree.Get(key, nil); !ok || old != v {
-					written[key] = timestamp // upper bound
+					written[key] = timestamp // the write happened at this timestamp or earlier
 				}
 			}
 			tree = txn.Commit()

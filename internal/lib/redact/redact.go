@@ -92,6 +92,8 @@ func Text(s string) string { return hide(s, allPatterns) }
 // Strict is like [Text] but also hides UUIDs and long random-looking words.
 func Strict(s string) string {
 	return randomWord.ReplaceAllStringFunc(Text(s), func(word string) string {
+		// Among the matches of randomWord, "-" indicates a UUID, and "=" or "+"
+		// indicates base64.
 		if LooksSecret(word) || strings.ContainsAny(word, "-=+") {
 			return Mask
 		}

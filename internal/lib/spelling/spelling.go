@@ -41,6 +41,7 @@ func NearestWithin(maxDistance int, word string, names []string, normalize func(
 // replaces a byte, or swaps two adjacent bytes. Only the last three rows of the table
 // are kept.
 func distance(a, b string) int {
+	// Strings too long for the fixed-size rows count as completely different.
 	if len(a) > 64 || len(b) > 64 {
 		return max(len(a), len(b))
 	}

@@ -119,6 +119,7 @@ func (r *Reader) Bool() bool {
 // Uvarint reads an unsigned varint.
 func (r *Reader) Uvarint() uint64 {
 	v, n := binary.Uvarint(r.b)
+	// advance returns 0 on error, which zeroes the result.
 	return v * uint64(r.advance(n))
 }
 

@@ -308,6 +308,8 @@ func (c *client) newRequest() history.Ask {
 	}
 	switch req.Kind {
 	case history.List:
+		// "k" is the prefix of all plain keys. Transactions use separate keys: p1, p2,
+		// and so on.
 		req.Key = "k"
 	case history.Txn, history.TxnGet:
 		req.Key = "p" + req.Key[1:]

@@ -152,7 +152,7 @@ func (l *locker) newRequest(via check.Host) *LockOp {
 	key := fmt.Sprintf("lock%d", 1+l.rand.IntN(l.keys))
 	holdsLock := len(l.lease.locks) > 0
 	switch roll := l.rand.IntN(100); {
-	case roll < 40 || !l.lease.valid(l.world.Now()): // the session may still be alive
+	case roll < 40 || !l.lease.valid(l.world.Now()): // also renew after the TTL: the session may still be alive
 		op.Kind = LockRenew
 	case roll < 75:
 		op.Kind, op.Key = LockAcquire, key
@@ -190,6 +190,7 @@ func (l *locker) newSession(via check.Host) kv.Session {
 	}
 	c := view(via).Catalog
 	nodes, _ := c.Nodes(nil)
+	// Skip the nodes that the "users" workload changes.
 	nodes = slices.DeleteFunc(nodes, func(n *catalog.Node) bool { return model.Owns(n.Node) })
 	if len(nodes) == 0 {
 		session.Node = via.Name() // the request will be rejected

@@ -80,7 +80,7 @@ func (t *tokenWorkload) randomAgent() check.Agent {
 }
 
 // write submits commands to a server one at a time. It calls done if all of them are
-// acknowledged.
+// acknowledged. It gives up if agent is not a server or has stopped.
 func (t *tokenWorkload) write(agent check.Agent, done func(), commands ...acl.Command) {
 	if len(commands) == 0 {
 		done()
@@ -138,6 +138,7 @@ func (t *tokenWorkload) use() {
 		return
 	}
 	u := check.Use{Token: t.issued[len(t.issued)-1-t.rand.IntN(min(len(t.issued), maxRecentTokens))], Begin: t.world.Now(), Trust: t.trust}
+	// Request Read, List or Write access; level 0 is Deny.
 	u.Request = acl.Request{Resource: acl.Key, Access: acl.Access(1 + t.rand.IntN(3)), Name: t.randomName(), Tree: t.rand.IntN(4) == 0}
 	authorize := func(id acl.Identity, current bool) {
 		u.Current, u.Known, u.Allowed = current, len(id.Rules) > 0, acl.Decide(id.Rules, false, u.Request).Allow

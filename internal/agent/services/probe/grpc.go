@@ -74,6 +74,7 @@ func (pr prober) grpcCheck(ctx context.Context, p *local.Probe) (status, output 
 	switch {
 	case err != nil:
 		return fail(err)
+	// State 1 is SERVING.
 	case state != 1:
 		return fail(fmt.Errorf("the service is not serving (state %d)", state))
 	}

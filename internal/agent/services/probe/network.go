@@ -118,6 +118,7 @@ func (pr prober) udpCheck(ctx context.Context, p *local.Probe) (status, output s
 		return catalog.Critical, err.Error()
 	}
 	defer conn.Close()
+	// A deadline in the past interrupts the read when ctx is done.
 	defer context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })()
 	if _, err = conn.Write(nil); err == nil {
 		_, err = conn.Read(make([]byte, 1))

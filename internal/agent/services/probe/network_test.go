@@ -200,6 +200,8 @@ func serveHealth(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var message []byte
+	// The 5-byte frame header is followed by the field tag 0x0a ("\n"), a length byte
+	// and the service name.
 	switch service := strings.TrimPrefix(string(body[5:]), "\n"); {
 	case service == "" || service[1:] == "up": // skip the length byte
 		message = []byte{0x08, 1}

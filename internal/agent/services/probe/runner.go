@@ -58,9 +58,9 @@ func New(opt Options) *Runner {
 }
 
 // Start starts running the check, replacing any check with the same ID. It ignores
-// checks that are not active (see [local.Kind.Active]). For a script that is not
-// allowed to run, Start reports a status once (see disabledStatus) and returns a
-// warning. Otherwise it returns "".
+// checks that do not run at an interval (see [local.Kind.RunsPeriodically]). For a
+// script that is not allowed to run, Start reports a status once (see disabledStatus)
+// and returns a warning. Otherwise it returns "".
 func (r *Runner) Start(def local.Check) (warning string) {
 	if !def.Probe.Kind.RunsPeriodically() {
 		return ""
@@ -201,6 +201,8 @@ func redactOutput(output string, def local.Check) string {
 	secrets.AddBody(p.Request.Body)
 	secrets.AddCommand(p.Args...)
 	secrets.Add(def.Token)
+	// Output within one character of the limit may have been truncated in the middle of
+	// a secret.
 	if len(output) > def.Policy.OutputMax-utf8.UTFMax {
 		return secrets.HideTruncated(output)
 	}
@@ -229,8 +231,8 @@ type prober struct {
 	tls func() *tls.Config // see Options.TLS
 }
 
-// probe runs a check once. It handles every active kind except node aliases, which need
-// the catalog.
+// probe runs a check once. It handles every periodic kind except node aliases, which
+// need the catalog.
 func (pr prober) probe(ctx context.Context, def local.Check) (status, output string) {
 	p, limit := &def.Probe, def.Policy.OutputMax
 	switch p.Kind {

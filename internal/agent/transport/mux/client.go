@@ -66,6 +66,8 @@ func (c *Client) RoundTrip(req *http.Request) (*http.Response, error) {
 			return nil, err
 		case isNew: // a new connection failed immediately; do not retry
 			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}
+			// Otherwise, an existing connection broke before the request was sent: retry on
+			// a new one.
 		}
 	}
 }

@@ -157,6 +157,7 @@ func appendHeaders(b []byte, h http.Header) []byte {
 }
 
 func readHeaders(r *wire.Reader) http.Header {
+	// Each header takes at least 2 bytes: the lengths of its name and value.
 	n := r.Count(2)
 	if n > maxHeaderCount {
 		r.Fail(fmt.Errorf("%w: %d headers, the limit is %d", wire.ErrTooLong, n, maxHeaderCount))

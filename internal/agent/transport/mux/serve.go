@@ -71,6 +71,7 @@ func (s *serverConn) receive(conn net.Conn, r *bufio.Reader) error {
 		if err != nil {
 			return err
 		}
+		// ID 0 is a heartbeat: echo it.
 		if id == 0 {
 			s.send(endFrame(beginFrame(nil, 0)))
 			continue
@@ -161,5 +162,7 @@ func (w *responseWriter) finish() []byte {
 		return endFrame(w.frame)
 	}
 	// Keep the length prefix and the 8-byte ID, and replace the rest with the outcome.
+	// If the outcome is still completed, the headers alone were too long, so max
+	// changes it to tooLong.
 	return endFrame(append(w.frame[:lengthPrefixSize+8], byte(max(w.outcome, tooLong))))
 }

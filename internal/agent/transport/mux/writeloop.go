@@ -41,6 +41,7 @@ func writeLoop(c net.Conn, queue <-chan []byte, done <-chan struct{}) error {
 		if _, err := c.Write(burst); err != nil {
 			return err
 		}
+		// Do not retain a buffer that a large frame has grown.
 		if cap(burst) > 4*burstSize {
 			burst = nil
 		}

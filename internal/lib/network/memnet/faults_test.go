@@ -63,6 +63,7 @@ func TestOneWayPartitionDropsOnlyResponses(t *testing.T) {
 		wantRead(t, p.server, time.Second, "request", os.ErrDeadlineExceeded)
 		p.server.Write([]byte("response"))
 		wantRead(t, p.client, 2500*time.Millisecond, "", os.ErrDeadlineExceeded)
+		// The request is retransmitted at 0.2, 0.6, 1.4 and 3 seconds.
 		if n := p.client.(*conn).Retransmits(); n != 4 {
 			t.Errorf("%d retransmissions after 3.5 s, want 4", n)
 		}

@@ -70,6 +70,7 @@ func (n *Net) transmit(from netip.Addr, to netip.AddrPort) (delay time.Duration,
 	rng := n.pathRand(from, to.Addr())
 	delay, jitter := baseDelay, baseJitter
 	for _, r := range n.rules {
+		// Rules do not apply to packets that a host sends to itself.
 		if from != to.Addr() && r.matches(from, to) {
 			delay, jitter = delay+r.Delay, jitter+r.Jitter
 			lost = lost || r.Loss > 0 && rng.Float64() < r.Loss

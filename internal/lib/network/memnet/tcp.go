@@ -126,8 +126,9 @@ func (c *conn) advance() {
 	}
 }
 
-// acknowledge removes the first segment. If that took a retransmission, the sender now
-// knows which of the others are missing, and resends them without waiting for a timeout.
+// acknowledge removes the first segment. If that segment had to be retransmitted, its
+// acknowledgment tells the sender which later segments are missing, and the sender
+// resends them without waiting for a timeout.
 func (c *conn) acknowledge() {
 	c.unacked = slices.Delete(c.unacked, 0, 1)
 	for i := range c.unacked {
@@ -147,6 +148,8 @@ func (c *conn) deliver(s *segment) (acked bool) {
 	}
 	_, lost := n.transmit(p.local.Addr(), c.local)
 	switch {
+	// The peer no longer has the connection if its end has failed, or if it has closed
+	// and has nothing left to send. A closed peer still acknowledges a FIN.
 	case p.err != 0 || p.closed && !s.fin && len(p.unacked) == 0:
 		if !lost {
 			c.fail(syscall.ECONNRESET)
