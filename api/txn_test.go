@@ -41,7 +41,7 @@ func FuzzTxnBody(f *testing.F) {
 		}
 		cmd := state.TxnCommand(ops)
 		if len(cmd) > state.MaxCommandSize {
-			t.Fatalf("a body of %d bytes produced a command of %d bytes, want at most state.MaxCommand", len(b), len(cmd))
+			t.Fatalf("a body of %d bytes produced a command of %d bytes, want at most state.MaxCommandSize", len(b), len(cmd))
 		}
 		v := &state.View{KV: kv.New(), Catalog: catalog.New()}
 		_, res, _, err := v.Apply(cmd)

@@ -39,7 +39,7 @@ func TestInvariantsDetectViolations(t *testing.T) {
 	}
 	for _, after := range [][]Entry{log(2), log(2, 2), nil} {
 		if leaderAppendOnly("n1", log(2, 3), after) == nil {
-			t.Errorf("appendOnly(%v, %v) = nil, want error", log(2, 3), after)
+			t.Errorf("leaderAppendOnly(%v, %v) = nil, want error", log(2, 3), after)
 		}
 	}
 	if err := leaderAppendOnly("n1", log(2, 3), log(2, 3, 3)); err != nil {

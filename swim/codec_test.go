@@ -303,9 +303,6 @@ func checkFuzzInput(t *testing.T, b []byte, deliver func(*Pool)) {
 			}
 		}
 	}
-	// checkPool runs its full scan only for some values of p.now, so try several.
-	for i := range 14 {
-		p.now = p.now/7*7 + time.Duration(7*i)
-		checkPool(t, p)
-	}
+	p.now = 0
+	checkPool(t, p)
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -19,6 +20,9 @@ func TestConnReadsNetHTTPResponses(t *testing.T) {
 			http.Error(w, "no", http.StatusForbidden)
 		default:
 			fmt.Fprintf(w, "%s %s", r.Method, r.URL.Path)
+			if _, err := io.Copy(w, r.Body); err != nil {
+				t.Errorf("echoing the request body: %v", err)
+			}
 		}
 	}))
 	defer srv.Close()
@@ -28,17 +32,18 @@ func TestConnReadsNetHTTPResponses(t *testing.T) {
 	}
 	defer c.Close()
 	for _, tc := range []struct {
-		method, path string
-		status       int
-		body         string
+		method, path, send string
+		status             int
+		body               string
 	}{
-		{"GET", "/a", 200, "GET /a"},
-		{"PUT", "/b", 200, "PUT /b"},
-		{"GET", "/large", 200, large},
-		{"GET", "/refused", 403, "no\n"},
-		{"GET", "/a", 200, "GET /a"},
+		{"GET", "/a", "", 200, "GET /a"},
+		{"PUT", "/b", "", 200, "PUT /b"},
+		{"PUT", "/b", " some text", 200, "PUT /b some text"},
+		{"GET", "/large", "", 200, large},
+		{"GET", "/refused", "", 403, "no\n"},
+		{"GET", "/a", "", 200, "GET /a"},
 	} {
-		resp, err := c.do(encodeRequest(tc.method, tc.path, []byte("some text")[:len(tc.method)-3]))
+		resp, err := c.do(encodeRequest(tc.method, tc.path, []byte(tc.send)))
 		if err != nil {
 			t.Fatalf("%s %s: %v", tc.method, tc.path, err)
 		}

@@ -314,8 +314,8 @@ func testLockAgentDies(t *testing.T, server, client *agentProcess) {
 		}
 	}
 	t.Logf("the next holders finished after %v", time.Since(killed))
-	if holderB, _ := os.ReadFile(file); string(holderB) != "orphan\nslots\n" && string(holderB) != "slots\norphan\n" {
-		t.Errorf("got %q", holderB)
+	if content, _ := os.ReadFile(file); string(content) != "orphan\nslots\n" && string(content) != "slots\norphan\n" {
+		t.Errorf("got %q", content)
 	}
 	client.run()
 	client.awaitReady()

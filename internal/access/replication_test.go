@@ -67,7 +67,7 @@ func TestReplicationFromRebuiltPrimaryRequiresReset(t *testing.T) {
 	writeResetFile(t, g, replicationResetFile, s.Copy.Index+1)
 	for range 2 { // first with a wrong index, then without a file
 		if _, err := g.replicateOnce(t.Context()); !errors.Is(err, errPrimaryRebuilt) || g.Store.View().ACL != s {
-			t.Fatalf("replicateOnce() = %v, want errUnrelated and an unchanged copy", err)
+			t.Fatalf("replicateOnce() = %v, want errPrimaryRebuilt and an unchanged copy", err)
 		}
 	}
 	writeResetFile(t, g, replicationResetFile, s.Copy.Index)

@@ -67,7 +67,7 @@ func TestOnlyRebuiltPrimaryIsUnrelated(t *testing.T) {
 		s := newSecondaryState(t, old, tokens, "dc2")
 		for primary, want := range map[*State]bool{old: false, emptied: false, rebuilt: true, &rebuiltAtHigherIndex: tokens} {
 			if loss := s.LossFromReplicating(primary.Export(tokens, nil)); loss.Unrelated != want {
-				t.Errorf("tokens=%v, primary at index %d: wrong Unrelated in LossBy() = %+v", tokens, primary.Index, loss)
+				t.Errorf("tokens=%v, primary at index %d: wrong Unrelated in LossFromReplicating() = %+v", tokens, primary.Index, loss)
 			}
 		}
 	}

@@ -152,7 +152,7 @@ func TestCacheKeepsNewestResultAndIgnoresUnknownSecrets(t *testing.T) {
 		c.Put(DigestOf(fmt.Sprint(i)), token, 8)
 	}
 	if _, age := c.Get(known, 9); age != UnknownAge || len(c.entries) != MaxCachedTokens {
-		t.Errorf("cache has %d entries and the oldest has age %v, want MaxCached entries and the oldest evicted", len(c.entries), age)
+		t.Errorf("cache has %d entries and the oldest has age %v, want MaxCachedTokens entries and the oldest evicted", len(c.entries), age)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -149,18 +150,18 @@ func checkRunning(t *testing.T, h *harness) {
 func TestIdleAgentMakesNoWrites(t *testing.T) {
 	h := newHarness(Config{})
 	h.state.AddService(0, Service{Spec: catalog.Service{Service: "web"}, Checks: []Check{{Probe: Probe{Kind: KindTCP, Target: "a:1", Interval: time.Second}}}}, false)
+	h.state.SetCheck(h.now, "service:web", catalog.Critical, "connection refused")
 	h.run(10 * time.Second)
-	writes := 0
+	if startup := h.output(); !strings.Contains(startup, "-> register") {
+		t.Fatalf("no registration at startup:\n%s", startup)
+	}
 	for range 3600 {
 		h.state.SetCheck(h.now, "service:web", catalog.Critical, "connection refused")
 		h.applyEffects()
 		h.run(h.now + time.Second)
-		for _, c := range h.state.sync.pending {
-			if c.kind != Fetch {
-				writes++
-			}
-		}
 	}
+	out := h.output()
+	writes := strings.Count(out, "-> register") + strings.Count(out, "-> deregister")
 	// Allow 3 calls at startup and a full sync every 30 s, the shortest jittered
 	// interval.
 	if id := h.state.sync.lastID; writes > 0 || id > 3+2*60 {

@@ -41,7 +41,7 @@ func TestReplyCodeRoundTrip(t *testing.T) {
 		}
 	}
 	if got := codeOf(errors.New("another")); got != codeLeadershipLost {
-		t.Errorf("codeOf(unknown error) = %d, want codeLost", got)
+		t.Errorf("codeOf(unknown error) = %d, want codeLeadershipLost", got)
 	}
 }
 

@@ -125,11 +125,11 @@ func checkAgainstOracle(t *testing.T, k keyspace, tree Tree[int], o oracle) {
 	checkIter(t, "Range", tree.Range(key, to), ranged, o)
 }
 
-// checkIter checks that seq starts with the wanted keys. It runs seq twice, stopping
-// first after all of those keys and then after half of them.
+// checkIter checks that seq yields exactly the wanted keys. It runs seq twice, first to
+// the end and then stopping after half of the keys.
 func checkIter(t *testing.T, op string, seq iter.Seq2[string, int], want []string, o oracle) {
 	t.Helper()
-	for _, stop := range []int{len(want), len(want) / 2} {
+	for _, stop := range []int{len(want) + 1, max(1, len(want)/2)} {
 		var got []string
 		for k, v := range seq {
 			if v != o[k] {
@@ -140,8 +140,8 @@ func checkIter(t *testing.T, op string, seq iter.Seq2[string, int], want []strin
 				break
 			}
 		}
-		if stop > 0 && !slices.Equal(got, want[:stop]) {
-			t.Fatalf("%s = %q, want %q", op, got, want[:stop])
+		if prefix := want[:min(stop, len(want))]; !slices.Equal(got, prefix) {
+			t.Fatalf("%s = %q, want %q", op, got, prefix)
 		}
 	}
 }
