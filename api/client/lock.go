@@ -22,6 +22,10 @@ const lockDelayPollInterval = time.Second
 // abandonTimeout limits the cleanup requests sent after a lock attempt is abandoned.
 const abandonTimeout = 5 * time.Second
 
+// sessionCreateTimeout limits each request to create a lock's session. A broken
+// connection may never return an error, and there is no lease yet to end the wait.
+const sessionCreateTimeout = 30 * time.Second
+
 // sessionCheckTimeout limits the request that checks whether a lost lock's session
 // still exists. It is short because the agent has just responded.
 const sessionCheckTimeout = 500 * time.Millisecond
@@ -132,7 +136,9 @@ func (c *Client) removeLock(ctx context.Context, key string) error {
 func (c *Client) acquireWithSession(ctx context.Context, key string, s NewSession, o LockOptions, try func(*Lock, context.Context) error) (*Lock, error) {
 	var retry backoff
 	for first := !o.retryUnreachable; ; first = false {
-		lease, err := c.Session.Keep(ctx, s)
+		createCtx, cancel := context.WithTimeout(ctx, sessionCreateTimeout)
+		lease, err := c.Session.Keep(createCtx, s)
+		cancel()
 		if err == nil {
 			l := &Lock{key: key, lease: lease}
 			l.ctx, l.cancel = context.WithCancelCause(lease.ctx)

@@ -235,12 +235,15 @@ func TestLostResponseDoesNotLoseLock(t *testing.T) {
 		if err := l.Unlock(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		// An abandoned attempt leaves no lock holder and no session behind.
+		// An abandoned attempt leaves no lock holder and no session behind. Reads fail
+		// after the Acquire, so the client never learns that it holds the lock.
+		var acquireSent atomic.Bool
 		link.setFaults(func(r *http.Request) fault {
 			if r.URL.Query().Has("acquire") {
+				acquireSent.Store(true)
 				return dropResponse
 			}
-			if r.Method == "GET" {
+			if r.Method == "GET" && acquireSent.Load() {
 				return serverError
 			}
 			return noFault
@@ -250,8 +253,20 @@ func TestLostResponseDoesNotLoseLock(t *testing.T) {
 		if _, err := c.Lock(ctx, "k", client.LockOptions{}); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("Lock() error = %v, want context.DeadlineExceeded", err)
 		}
+		if got := f.keys["k"].LockIndex; got != 2 {
+			t.Errorf("LockIndex = %d, want 2 after the abandoned attempt", got)
+		}
 		if f.holder("k") != "" || len(f.sessions) != 0 {
 			t.Errorf("keys = %v, sessions = %v, want no holder and no sessions", f.keys, f.sessions)
+		}
+		link.setFaults(nil)
+		start := time.Now()
+		l = mustLock(t, c, "k", client.LockOptions{})
+		if d := time.Since(start); d != 0 {
+			t.Errorf("next Lock() took %v, want no lock-delay", d)
+		}
+		if err := l.Unlock(t.Context()); err != nil {
+			t.Error(err)
 		}
 	})
 }
@@ -451,6 +466,22 @@ func TestOneHungRenewalDoesNotLoseLock(t *testing.T) {
 	})
 }
 
+func TestLockRetriesHungSessionCreation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, link := newFakeAgent().connect(t)
+		faults := []fault{serverError, hang}
+		link.setFaults(func(r *http.Request) (f fault) {
+			if strings.Contains(r.URL.Path, "create") && len(faults) > 0 {
+				f, faults = faults[0], faults[1:]
+			}
+			return f
+		})
+		if err := mustLock(t, c, "k", client.LockOptions{}).Unlock(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // Under random faults, at most one client at a time believes that it holds a lock, and
 // at most n believe that they hold a semaphore slot.
 func TestSemaphoreNeverHasTooManyHolders(t *testing.T) {
@@ -513,9 +544,9 @@ func randomFaults(ctx context.Context, rng *rand.Rand) func(*http.Request) fault
 		case ctx.Err() != nil:
 			return noFault
 		case now.After(until):
-			// Pick noFault 7 times out of 11, and otherwise a fault from dropRequest to
-			// hang.
-			current, until = fault(max(0, rng.IntN(11)-6)), now.Add(time.Duration(rng.Int64N(int64(20*time.Second))))
+			// Pick noFault 7 times out of 12, and otherwise a fault from dropRequest to
+			// delayResponse.
+			current, until = fault(max(0, rng.IntN(12)-6)), now.Add(time.Duration(rng.Int64N(int64(20*time.Second))))
 		}
 		return current
 	}
