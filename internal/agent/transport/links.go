@@ -110,7 +110,7 @@ func (l *link) retire() bool {
 }
 
 // connectAndSend opens a connection and sends the message in first, then further
-// messages until the connection breaks or linkIdleTimeout expires. If this server's
+// messages until the connection breaks or goes idle. If this server's
 // credentials change, it returns the next message, to be sent on a new connection.
 func (l *link) connectAndSend(first server.PeerMessage) (next *server.PeerMessage) {
 	credentials := l.links.dialer.credentials()
@@ -148,6 +148,7 @@ func (l *link) connectAndSend(first server.PeerMessage) (next *server.PeerMessag
 		if l.write(w, m) != nil {
 			return nil
 		}
+		idle.Reset(linkIdleTimeout)
 		select {
 		case m = <-l.queue:
 			if l.links.dialer.credentials() != credentials && m.Addr == first.Addr {
@@ -163,17 +164,18 @@ func (l *link) connectAndSend(first server.PeerMessage) (next *server.PeerMessag
 	}
 }
 
-// write sends m together with all messages that are already queued.
+// write sends m together with the messages that are already queued. It stops after about
+// 1 MiB, so that the caller renews the write deadline under sustained load.
 func (l *link) write(w *bufio.Writer, m server.PeerMessage) error {
 	var buf []byte
-	for {
+	for written := 0; ; {
 		// Reserve four bytes for the frame's length prefix.
 		buf = server.AppendPeer(append(buf[:0], 0, 0, 0, 0), m.Body)
 		binary.BigEndian.PutUint32(buf, uint32(len(buf)-4))
 		if _, err := w.Write(buf); err != nil {
 			return err
 		}
-		if w.Buffered() > 1<<20 {
+		if written += len(buf); written > 1<<20 {
 			return w.Flush()
 		}
 		select {

@@ -96,7 +96,7 @@ func (s *Servers) ByAddress(ctx context.Context, dc string, ip netip.Addr) (foun
 }
 
 // Query implements dns.Source.
-func (s *Servers) Query(ctx context.Context, _ *rand.Rand, dc, name string, asker catalog.QueryClient) (a *dns.QueryAnswer, err error) {
+func (s *Servers) Query(ctx context.Context, _ *rand.Rand, dc, name string, asker catalog.Asker) (a *dns.QueryAnswer, err error) {
 	v := url.Values{"name": {name}, "agent": {asker.Node}, "client": {asker.Addr.String()}}
 	err = s.lookup(ctx, dc, pathQuery+"?"+v.Encode(), &a)
 	return a, err

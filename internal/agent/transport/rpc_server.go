@@ -65,7 +65,7 @@ func Handler(apiHandler http.Handler, cluster Cluster, datacenter string, random
 	routes.HandleFunc("GET "+pathQuery, func(w http.ResponseWriter, r *http.Request) {
 		v := r.URL.Query()
 		client, _ := netip.ParseAddr(v.Get("client")) // the zero Addr means that the address is unknown
-		asker := catalog.QueryClient{Node: v.Get("agent"), Addr: client}
+		asker := catalog.Asker{Node: v.Get("agent"), Addr: client}
 		result, err := cluster.Query(r.Context(), random.NewRand(), datacenter, v.Get("name"), asker)
 		writeJSON(w, result, err)
 	})
