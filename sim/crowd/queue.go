@@ -70,7 +70,7 @@ func (q *queue) pop() event {
 		if child >= last {
 			break
 		}
-		for k := child + 1; k < min(child+4, last); k++ {
+		for k, end := child+1, min(child+4, last); k < end; k++ {
 			if q.heap[k].before(&q.heap[child]) {
 				child = k
 			}
