@@ -110,7 +110,9 @@ func (l *logFile) Write(b []byte) (int, error) {
 // old one.
 func (l *logFile) rotate() {
 	now := l.now()
-	if os.Rename(l.path, l.rotatedName(strconv.FormatInt(now.UnixNano(), 10))) != nil || l.open() != nil {
+	// The file is missing if the last rotation renamed it but could not open a new one.
+	err := os.Rename(l.path, l.rotatedName(strconv.FormatInt(now.UnixNano(), 10)))
+	if err != nil && !os.IsNotExist(err) || l.open() != nil {
 		return
 	}
 	l.started = now

@@ -114,3 +114,19 @@ func TestSyslogGetsEachLineWithItsSeverity(t *testing.T) {
 		}
 	}
 }
+
+func TestLogFileRotationReplacesMissingFile(t *testing.T) {
+	dir := t.TempDir()
+	l, err := openLogFile(config.Log{File: dir + "/", MaxBytes: 4})
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.Write([]byte("old"))
+	if err := os.Remove(l.path); err != nil {
+		t.Skipf("this system cannot remove an open file: %v", err)
+	}
+	l.Write([]byte("new"))
+	if got := joinedContents(t, dir); got != "new" {
+		t.Errorf("log files contain %q, want %q", got, "new")
+	}
+}
