@@ -67,10 +67,13 @@ func (c Command) Run(ctx context.Context, args []string) error {
 		}
 	}
 	if *asJSON {
-		return json.NewEncoder(c.Out).Encode(m.report())
+		if err := json.NewEncoder(c.Out).Encode(m.report()); err != nil {
+			return err
+		}
+	} else {
+		io.WriteString(c.Out, m.Checkers())
+		fmt.Fprintln(c.Out, m.Summary())
 	}
-	io.WriteString(c.Out, m.Checkers())
-	fmt.Fprintln(c.Out, m.Summary())
 	if names := m.survivors(); *strict && len(names) > 0 {
 		return fmt.Errorf("bugs: undetected: %s", strings.Join(names, ", "))
 	}
