@@ -241,9 +241,9 @@ func (a *API) addOriginHeaders(r *http.Request) *http.Request {
 
 // queryOrigin returns the origin of a request, from ?near and the headers set by
 // addOriginHeaders.
-func queryOrigin(c *call) catalog.QueryClient {
+func queryOrigin(c *call) catalog.Asker {
 	addr, _ := netip.ParseAddr(c.r.Header.Get(headerClient)) // the zero Addr means unknown
-	return catalog.QueryClient{Near: c.params.text("near"), Node: c.r.Header.Get(headerAgent), Addr: addr}
+	return catalog.Asker{Near: c.params.text("near"), Node: c.r.Header.Get(headerAgent), Addr: addr}
 }
 
 // QueryBody is the body of POST /v1/query and of PUT /v1/query/:id.

@@ -10,11 +10,6 @@ func (s *State) Abandon() { s.WakeAll() }
 // Deprecated: Use [OpUpdateCoordinates].
 const OpLocate = OpUpdateCoordinates
 
-// Asker is the former name of [QueryClient].
-//
-// Deprecated: Use [QueryClient].
-type Asker = QueryClient
-
 // KeptField is the former name of [PassthroughMetaPrefix].
 //
 // Deprecated: Use [PassthroughMetaPrefix].

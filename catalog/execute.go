@@ -15,8 +15,8 @@ const (
 	NearIP    = "_ip"    // the node that has the client's address
 )
 
-// QueryClient describes the client that executes a query.
-type QueryClient struct {
+// Asker describes the client that executes a query.
+type Asker struct {
 	Near string     // overrides the query's Near if not empty
 	Node string     // the agent that received the request
 	Addr netip.Addr // the client's address; the zero Addr means unknown
@@ -48,7 +48,7 @@ type Execution struct {
 // in this datacenter or, if there are none, those of the first failover datacenter that
 // has any. Unknown datacenters are skipped. A datacenter that fails is treated as
 // having no instances.
-func (s *State) Execute(q *Query, client QueryClient, remote Elsewhere, rng *rand.Rand) Execution {
+func (s *State) Execute(q *Query, client Asker, remote Elsewhere, rng *rand.Rand) Execution {
 	var e Execution
 	all, _ := s.Instances(q.Service.Service, nil)
 	for _, i := range all {
@@ -87,7 +87,7 @@ func shuffle(instances []Instance, rng *rand.Rand) {
 
 // nearNode returns the node from which distances are measured when sorting instances,
 // or "" if there is none.
-func (s *State) nearNode(q *Query, client QueryClient) string {
+func (s *State) nearNode(q *Query, client Asker) string {
 	switch near := cmp.Or(client.Near, q.Service.Near); near {
 	case NearAgent:
 		return client.Node

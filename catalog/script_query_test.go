@@ -94,7 +94,7 @@ func (r *scriptRunner) execute(c script.Command) string {
 	if err != nil {
 		return err.Error()
 	}
-	client := QueryClient{Near: c.Named["near"], Node: c.Named["node"]}
+	client := Asker{Near: c.Named["near"], Node: c.Named["node"]}
 	if c.Has("ip") {
 		client.Addr = netip.MustParseAddr(c.Named["ip"])
 	}

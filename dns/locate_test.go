@@ -19,7 +19,7 @@ func (oneServiceSource) Node(context.Context, string, string) (*catalog.Node, er
 func (oneServiceSource) ByAddress(context.Context, string, netip.Addr) (Holders, error) {
 	return Holders{}, nil
 }
-func (oneServiceSource) Query(context.Context, *rand.Rand, string, string, catalog.QueryClient) (*QueryAnswer, error) {
+func (oneServiceSource) Query(context.Context, *rand.Rand, string, string, catalog.Asker) (*QueryAnswer, error) {
 	return nil, nil
 }
 func (oneServiceSource) Datacenters(context.Context) ([]string, error) { return []string{"dc1"}, nil }

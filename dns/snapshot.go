@@ -62,7 +62,7 @@ func (s *Snapshot) ByAddress(_ context.Context, dc string, ip netip.Addr) (Holde
 }
 
 // Query executes the prepared query with that name, or a template that matches it.
-func (s *Snapshot) Query(ctx context.Context, rng *rand.Rand, dc, name string, client catalog.QueryClient) (*QueryAnswer, error) {
+func (s *Snapshot) Query(ctx context.Context, rng *rand.Rand, dc, name string, client catalog.Asker) (*QueryAnswer, error) {
 	if err := s.checkDatacenter(dc); err != nil {
 		return nil, err
 	}

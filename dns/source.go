@@ -26,7 +26,7 @@ type Source interface {
 	ByAddress(ctx context.Context, dc string, ip netip.Addr) (Holders, error)
 	// Query executes the prepared query with that name for a client. It returns
 	// nil if there is no such query.
-	Query(ctx context.Context, rng *rand.Rand, dc, name string, client catalog.QueryClient) (*QueryAnswer, error)
+	Query(ctx context.Context, rng *rand.Rand, dc, name string, client catalog.Asker) (*QueryAnswer, error)
 	// Datacenters returns the names of all known datacenters.
 	Datacenters(ctx context.Context) ([]string, error)
 }

@@ -151,7 +151,7 @@ func (g guardedCluster) ByAddress(ctx context.Context, dc string, ip netip.Addr)
 	})}, err
 }
 
-func (g guardedCluster) Query(ctx context.Context, rng *rand.Rand, dc, name string, source catalog.QueryClient) (*dns.QueryAnswer, error) {
+func (g guardedCluster) Query(ctx context.Context, rng *rand.Rand, dc, name string, source catalog.Asker) (*dns.QueryAnswer, error) {
 	q, _, _ := g.guard.Store.View().Catalog.Resolve(name, nil) // Query below reports the same errors
 	ctx = access.FromContext(ctx).ForQuery(q).NewContext(ctx)
 	caller, err := g.readCaller(ctx)
@@ -187,6 +187,6 @@ func (d dnsWithToken) ByAddress(ctx context.Context, dc string, ip netip.Addr) (
 	return d.Source.ByAddress(d.withToken(ctx), dc, ip)
 }
 
-func (d dnsWithToken) Query(ctx context.Context, rng *rand.Rand, dc, name string, asker catalog.QueryClient) (*dns.QueryAnswer, error) {
+func (d dnsWithToken) Query(ctx context.Context, rng *rand.Rand, dc, name string, asker catalog.Asker) (*dns.QueryAnswer, error) {
 	return d.Source.Query(d.withToken(ctx), rng, dc, name, asker)
 }

@@ -62,7 +62,7 @@ func (g gatedCluster) ByAddress(ctx context.Context, dc string, ip netip.Addr) (
 	return h, g.confirmAbsence(len(h.Nodes)+len(h.Services) > 0, err)
 }
 
-func (g gatedCluster) Query(ctx context.Context, rng *rand.Rand, dc, name string, source catalog.QueryClient) (*dns.QueryAnswer, error) {
+func (g gatedCluster) Query(ctx context.Context, rng *rand.Rand, dc, name string, source catalog.Asker) (*dns.QueryAnswer, error) {
 	if err := g.checkStaleness(ctx); err != nil {
 		return nil, err
 	}

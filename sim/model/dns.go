@@ -146,7 +146,7 @@ func (s dnsSource) ByAddress(_ context.Context, _ string, ip netip.Addr) (dns.Ho
 	return dns.Holders{Nodes: first(s.NodesByAddress(ip, nil)), Services: s.ServicesByAddress(ip)}, nil
 }
 
-func (s dnsSource) Query(_ context.Context, rng *rand.Rand, _, name string, origin catalog.QueryClient) (*dns.QueryAnswer, error) {
+func (s dnsSource) Query(_ context.Context, rng *rand.Rand, _, name string, origin catalog.Asker) (*dns.QueryAnswer, error) {
 	q, _, err := s.Resolve(name, nil)
 	if err != nil {
 		return nil, nil // there is no such query

@@ -228,7 +228,7 @@ func queryQuestions() []Question {
 			if err != nil {
 				return nil, 0
 			}
-			return From(v).describeRanking(found, v.Catalog.Execute(found, catalog.QueryClient{}, catalog.Elsewhere{}, newFixedRand()).Instances, false), 0
+			return From(v).describeRanking(found, v.Catalog.Execute(found, catalog.Asker{}, catalog.Elsewhere{}, newFixedRand()).Instances, false), 0
 		},
 		func(s *State, name string) []string {
 			found := s.resolve(name)

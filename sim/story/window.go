@@ -50,8 +50,8 @@ func (r *Record) timeRanges(x *Explanation, w Window) []timeRange {
 	}
 	var all []moment
 	if x != nil {
-		for _, latency := range x.Lines {
-			all = append(all, moment{latency.At, 1})
+		for _, line := range x.Lines {
+			all = append(all, moment{line.At, 1})
 		}
 	} else {
 		hasElections := slices.ContainsFunc(r.Events, func(e Event) bool { return e.Kind == Stand })

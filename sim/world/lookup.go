@@ -116,7 +116,7 @@ func (q *dnsQuery) ByAddress(context.Context, string, netip.Addr) (dns.Holders, 
 }
 
 // Query implements dns.Source. The simulator does not run prepared queries over DNS.
-func (q *dnsQuery) Query(context.Context, *rand.Rand, string, string, catalog.QueryClient) (*dns.QueryAnswer, error) {
+func (q *dnsQuery) Query(context.Context, *rand.Rand, string, string, catalog.Asker) (*dns.QueryAnswer, error) {
 	return nil, nil
 }
 

@@ -101,7 +101,7 @@ func (s *Source) Service(ctx context.Context, dc, name string) ([]catalog.Instan
 
 // Query executes the prepared query with that name. It returns nil if there is no
 // such query.
-func (s *Source) Query(ctx context.Context, rng *rand.Rand, dc, name string, source catalog.QueryClient) (*dns.QueryAnswer, error) {
+func (s *Source) Query(ctx context.Context, rng *rand.Rand, dc, name string, source catalog.Asker) (*dns.QueryAnswer, error) {
 	if s.isLocal(dc) {
 		if release, ok := s.limiter.acquire(name + ".query"); ok { // limited because the query may fail over to another datacenter
 			defer release()

@@ -124,7 +124,7 @@ func TestIncompleteRemoteQueryIsAnError(t *testing.T) {
 		w.Header().Set(api.HeaderIncomplete, "true")
 		fmt.Fprint(w, `{"Nodes": []}`)
 	}))
-	if a, err := s.Query(t.Context(), nil, "dc2", "db", catalog.QueryClient{}); err == nil {
+	if a, err := s.Query(t.Context(), nil, "dc2", "db", catalog.Asker{}); err == nil {
 		t.Errorf("got %+v, want an error", a)
 	}
 }

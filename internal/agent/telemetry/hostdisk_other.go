@@ -4,7 +4,7 @@ package telemetry
 
 import "praetor/api"
 
-func (p *proc) disk(dir string) api.HostDisk {
-	p.errs = append(p.errs, "disk statistics are not available on this system")
+func (h *hostReader) disk(dir string) api.HostDisk {
+	h.errs = append(h.errs, "disk statistics are not available on this system")
 	return api.HostDisk{Path: dir}
 }
