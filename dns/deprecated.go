@@ -13,8 +13,3 @@ import (
 func AnswerQuery(s *catalog.State, rng *rand.Rand, name string, client catalog.Asker) (*QueryAnswer, error) {
 	return (&Snapshot{State: func() *catalog.State { return s }}).Query(context.Background(), rng, "", name, client)
 }
-
-// Place is the former name of [Endpoint].
-//
-// Deprecated: Use [Endpoint].
-type Place = Endpoint

@@ -10,9 +10,9 @@ import (
 	"github.com/miekg/dns"
 )
 
-// An Endpoint is the location of an instance: the target and port of an SRV record.
+// A Place is the location of an instance: the target and port of an SRV record.
 // Node is the first part of the target, without ".node" and the zone.
-type Endpoint struct {
+type Place struct {
 	Node string
 	Port uint16
 }
@@ -25,7 +25,7 @@ var ErrServerFailure = errors.New("dns: server failure")
 // datacenter, as an SRV query over TCP would, and returns the endpoints in answer
 // order. It returns no endpoints if the service does not exist. The error is either
 // ErrServerFailure or a failure to encode or decode the reply.
-func (h *Handler) Locate(ctx context.Context, rng *rand.Rand, service string) ([]Endpoint, error) {
+func (h *Handler) Locate(ctx context.Context, rng *rand.Rand, service string) ([]Place, error) {
 	q := new(dns.Msg).SetQuestion(service+".service."+h.cfg.Domain, dns.TypeSRV)
 	q.Id = 1 // replace the library's random ID, for determinism
 	b, err := h.Reply(ctx, rng, q, TCP).Pack()
@@ -39,11 +39,11 @@ func (h *Handler) Locate(ctx context.Context, rng *rand.Rand, service string) ([
 	if m.Rcode == dns.RcodeServerFailure {
 		return nil, ErrServerFailure
 	}
-	var endpoints []Endpoint
+	var endpoints []Place
 	for _, rr := range m.Answer {
 		if srv, ok := rr.(*dns.SRV); ok {
 			node, _, _ := strings.Cut(srv.Target, ".node.")
-			endpoints = append(endpoints, Endpoint{node, srv.Port})
+			endpoints = append(endpoints, Place{node, srv.Port})
 		}
 	}
 	return endpoints, nil

@@ -43,10 +43,10 @@ func TestLocateDistinguishesMissingServiceFromFailure(t *testing.T) {
 		t.Fatal(err)
 	}
 	for service, want := range map[string]struct {
-		places []Endpoint
+		places []Place
 		err    error
 	}{
-		"web":     {[]Endpoint{{"n1", 80}}, nil},
+		"web":     {[]Place{{"n1", 80}}, nil},
 		"none":    {nil, nil},
 		"failing": {nil, ErrServerFailure},
 	} {

@@ -14,6 +14,10 @@ type Request struct {
 	Tree     bool // the request covers all names with the prefix Name
 }
 
+// Question is an alias that keeps the name of an embedded field in the released type
+// sim/check.Use.
+type Question = Request
+
 // DeleteTree returns a request to delete all keys with a prefix.
 func DeleteTree(prefix string) Request { return Request{Key, Write, prefix, true} }
 

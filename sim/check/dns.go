@@ -40,7 +40,7 @@ type discoveryChecker struct{ World }
 
 // Answer is the result of a service lookup.
 type Answer struct {
-	Places []dns.Endpoint // sorted
+	Places []dns.Place // sorted
 	Err    error
 }
 
@@ -60,7 +60,7 @@ func (a Answer) String() string {
 }
 
 // ComparePlaces defines the sort order of Answer.Places.
-func ComparePlaces(a, b dns.Endpoint) int {
+func ComparePlaces(a, b dns.Place) int {
 	return cmp.Or(strings.Compare(a.Node, b.Node), cmp.Compare(a.Port, b.Port))
 }
 
@@ -159,8 +159,8 @@ func (c *discoveryChecker) Quiet() {
 
 // Usable returns the instances of a service that have no critical service check or node
 // check. It is a naive reference implementation of a DNS lookup.
-func Usable(c *catalog.State, service string) []dns.Endpoint {
-	var places []dns.Endpoint
+func Usable(c *catalog.State, service string) []dns.Place {
+	var places []dns.Place
 	nodes, _ := c.Nodes(nil)
 	for _, n := range nodes {
 		_, services, _ := c.NodeServices(n.Node, nil)
@@ -170,7 +170,7 @@ func Usable(c *catalog.State, service string) []dns.Endpoint {
 				return chk.Status == catalog.Critical && (chk.ServiceID == "" || chk.ServiceID == s.ID)
 			})
 			if s.Service == service && !critical {
-				places = append(places, dns.Endpoint{Node: n.Node, Port: uint16(s.Port)})
+				places = append(places, dns.Place{Node: n.Node, Port: uint16(s.Port)})
 			}
 		}
 	}
@@ -178,8 +178,8 @@ func Usable(c *catalog.State, service string) []dns.Endpoint {
 	return slices.Compact(places)
 }
 
-func (i *Instance) endpoint() dns.Endpoint {
-	return dns.Endpoint{Node: i.Host.Name(), Port: uint16(i.Definition.Spec.Port)}
+func (i *Instance) endpoint() dns.Place {
+	return dns.Place{Node: i.Host.Name(), Port: uint16(i.Definition.Spec.Port)}
 }
 
 // FirstRun is the maximum delay before a check first runs.

@@ -31,7 +31,7 @@ type Token struct {
 // A Use is one request with a token, and the agent's authorization decision.
 type Use struct {
 	*Token
-	acl.Request
+	acl.Question
 	Begin   time.Duration
 	Current bool // the token was read after a read barrier, so it is up to date
 	Trust   acl.CachePolicy
@@ -44,8 +44,8 @@ type Use struct {
 func (c *Checkers) Used(h Host, u Use) {
 	w, maxCacheAge := c.World, u.Trust.TTL+u.Trust.TTL/10 // allow for clock drift
 	switch rejectedAt, hasRejected := u.rejectedAt[h.Name()]; {
-	case (u.Known || !u.Revoking && u.Current) && u.Allowed != u.allows(u.Request):
-		w.Fail(ruleTokenPermissions, hostNames(h), "%s requests %v (recursive: %v) and gets allowed=%v, contrary to its rules: %s", u.Secret, u.Request, u.Tree, u.Allowed, u.formatRules())
+	case (u.Known || !u.Revoking && u.Current) && u.Allowed != u.allows(u.Question):
+		w.Fail(ruleTokenPermissions, hostNames(h), "%s requests %v (recursive: %v) and gets allowed=%v, contrary to its rules: %s", u.Secret, u.Question, u.Tree, u.Allowed, u.formatRules())
 	case !u.Known && u.Revoking && u.Current && !hasRejected:
 		if u.rejectedAt == nil {
 			u.rejectedAt = map[string]time.Duration{}

@@ -196,7 +196,7 @@ func (w *world) executeQuery(h *host, name string, rng *rand.Rand, done func(che
 // toAnswer converts instances to the result that a client sees.
 func toAnswer(instances []catalog.Instance) (a check.Answer) {
 	for _, i := range instances {
-		a.Places = append(a.Places, dns.Endpoint{Node: i.Node.Node, Port: uint16(i.Service.Port)})
+		a.Places = append(a.Places, dns.Place{Node: i.Node.Node, Port: uint16(i.Service.Port)})
 	}
 	slices.SortFunc(a.Places, check.ComparePlaces)
 	return a

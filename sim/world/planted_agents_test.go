@@ -71,7 +71,7 @@ var agentViolations = []struct {
 	}},
 	{"DNS stops returning critical instances", "turn a1 web critical\nwait 10s\n", func(r *runner, a *host) {
 		r.setCalmFor(2 * check.BoundCalm)
-		r.check.Discovery.LookedUp(a, "web", r.now, check.Answer{Places: []dns.Endpoint{{Node: "a1", Port: uint16(a.app("web").def.Spec.Port)}}})
+		r.check.Discovery.LookedUp(a, "web", r.now, check.Answer{Places: []dns.Place{{Node: "a1", Port: uint16(a.app("web").def.Spec.Port)}}})
 	}},
 
 	{"prepared query results match the catalog", "wait 10s\n", func(r *runner, _ *host) {
@@ -80,8 +80,8 @@ var agentViolations = []struct {
 	{"prepared queries stop returning critical instances", "wait 10s\n", func(r *runner, a *host) {
 		r.setCalmFor(2 * check.BoundCalm)
 		a.app("web").status, a.app("web").since = catalog.Critical, 0 // without the agent noticing
-		web := dns.Endpoint{Node: "a1", Port: uint16(a.app("web").def.Spec.Port)}
-		r.check.Discovery.Executed(r.hosts[0], r.hosts[0].proc.server.View(), &webQuery, r.now+time.Hour, check.Answer{Places: []dns.Endpoint{web}})
+		web := dns.Place{Node: "a1", Port: uint16(a.app("web").def.Spec.Port)}
+		r.check.Discovery.Executed(r.hosts[0], r.hosts[0].proc.server.View(), &webQuery, r.now+time.Hour, check.Answer{Places: []dns.Place{web}})
 	}},
 	{"a prepared query is deleted with its session", "session s1\nquery q web session=s1\nwait 1s\n", func(r *runner, _ *host) {
 		v := *r.hosts[0].proc.server.View()

@@ -139,9 +139,9 @@ func (t *tokenWorkload) use() {
 	}
 	u := check.Use{Token: t.issued[len(t.issued)-1-t.rand.IntN(min(len(t.issued), maxRecentTokens))], Begin: t.world.Now(), Trust: t.trust}
 	// Request Read, List or Write access; level 0 is Deny.
-	u.Request = acl.Request{Resource: acl.Key, Access: acl.Access(1 + t.rand.IntN(3)), Name: t.randomName(), Tree: t.rand.IntN(4) == 0}
+	u.Question = acl.Request{Resource: acl.Key, Access: acl.Access(1 + t.rand.IntN(3)), Name: t.randomName(), Tree: t.rand.IntN(4) == 0}
 	authorize := func(id acl.Identity, current bool) {
-		u.Current, u.Known, u.Allowed = current, len(id.Rules) > 0, acl.Decide(id.Rules, false, u.Request).Allow
+		u.Current, u.Known, u.Allowed = current, len(id.Rules) > 0, acl.Decide(id.Rules, false, u.Question).Allow
 		t.world.LogEvent(agent.Host().Name(), aclDecision(u))
 		t.check.Used(agent.Host(), u)
 	}
@@ -153,7 +153,7 @@ func (t *tokenWorkload) use() {
 type aclDecision check.Use
 
 func (d aclDecision) String() string {
-	return fmt.Sprintf("acl: %s requests %v: allowed=%v", d.Secret, d.Request, d.Allowed)
+	return fmt.Sprintf("acl: %s requests %v: allowed=%v", d.Secret, d.Question, d.Allowed)
 }
 
 func (d aclDecision) AddToHash(h Hash) { h.MixString(d.String()) }
