@@ -113,7 +113,7 @@ func TestServerRepairsTornLogTail(t *testing.T) {
 			if !strings.Contains(p.out.String(), "repaired") {
 				t.Error("the repair was not logged")
 			}
-			p.mustDo(200, "PUT", "/v1/kv/later", "it goes on")
+			p.mustDo(200, "PUT", "/v1/kv/later", "after repair")
 			p.kill()
 			p.run()
 			p.awaitReady()

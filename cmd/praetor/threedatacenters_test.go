@@ -240,8 +240,8 @@ func (f federation) testDatacenterFailure(t *testing.T) {
 		t.Errorf("read from the failed datacenter: %v %d %s", err, resp.status, resp.body)
 	}
 	t.Logf("error message: %s", resp.body)
-	f.client.mustDo(200, "PUT", "/v1/kv/local", "goes on")
-	f.client.mustDo(200, "PUT", "/v1/kv/next?dc=dc3", "goes on")
+	f.client.mustDo(200, "PUT", "/v1/kv/local", "available")
+	f.client.mustDo(200, "PUT", "/v1/kv/next?dc=dc3", "available")
 	f.client.mustDo(200, "PUT", "/v1/catalog/register?dc=dc3", webRegistration("10.0.0.3"))
 	awaitDNS(t, f.client, "web-near.query.consul", "10.0.0.3")
 	for _, p := range f.dc2 {

@@ -128,7 +128,7 @@ func TestLinkBetweenDatacenters(t *testing.T) {
 	}()
 	link.partitioned.Store(true)
 	for i, p := range ps {
-		p.mustDo(200, "PUT", "/v1/kv/local", "goes on")
+		p.mustDo(200, "PUT", "/v1/kv/local", "available")
 		eventually(t, func() string {
 			for _, m := range getJSON[[]struct {
 				Name   string
