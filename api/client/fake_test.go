@@ -52,6 +52,7 @@ const (
 	serverError         // status 500
 	hang                // never responds
 	delayResponse       // applied, but the response takes responseDelay
+	leaderLost          // applied, but the response has status 500
 )
 
 const responseDelay = 3 * time.Second
@@ -102,6 +103,9 @@ func (l *link) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	if f == dropResponse {
 		return nil, errBroken
+	}
+	if f == leaderLost {
+		return newResponse(r, 500, "leadership lost while committing log", 0), nil
 	}
 	return resp, nil
 }

@@ -111,7 +111,7 @@ func (l *Lease) Close(ctx context.Context) error {
 	l.cancel(context.Canceled)
 	<-l.done
 	l.expiry.Stop()
-	return l.c.Session.Destroy(ctx, l.ID)
+	return retryCleanup(ctx, func(ctx context.Context) error { return l.c.Session.Destroy(ctx, l.ID) })
 }
 
 // renew renews the session until the lease's context is canceled.

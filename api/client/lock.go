@@ -22,6 +22,9 @@ const lockDelayPollInterval = time.Second
 // abandonTimeout limits the cleanup requests sent after a lock attempt is abandoned.
 const abandonTimeout = 5 * time.Second
 
+// cleanupRetryTime limits how long a failed release or deletion is retried.
+const cleanupRetryTime = 10 * time.Second
+
 // sessionCreateTimeout limits each request to create a lock's session. A broken
 // connection may never return an error, and there is no lease yet to end the wait.
 const sessionCreateTimeout = 30 * time.Second
@@ -103,7 +106,8 @@ func (l *Lock) Context() context.Context { return l.ctx }
 
 // Unlock releases the lock without imposing a lock-delay on the next holder. If the
 // lock was already lost, the error is a *LostError, which means that another client may
-// have held the lock while the caller was still working.
+// have held the lock while the caller was still working. Unlock retries each step for
+// up to 10 seconds if the cluster fails, for example during a leader election.
 func (l *Lock) Unlock(ctx context.Context) error {
 	var lost *LostError
 	if errors.As(context.Cause(l.ctx), &lost) {
@@ -111,16 +115,21 @@ func (l *Lock) Unlock(ctx context.Context) error {
 		return lost
 	}
 	l.cancel(context.Canceled)
-	held, err := l.release(ctx)
-	if err == nil && !held {
-		err = &LostError{What: l.key, Reason: "it was no longer held at the time of release"}
-	}
+	mayHaveReleased := false // a failed attempt may still have been applied
+	err := retryCleanup(ctx, func(ctx context.Context) error {
+		held, err := l.release(ctx)
+		if err == nil && !held && !mayHaveReleased {
+			return &LostError{What: l.key, Reason: "it was no longer held at the time of release"}
+		}
+		mayHaveReleased = true
+		return err
+	})
 	return errors.Join(err, l.lease.Close(ctx))
 }
 
 // Remove deletes the key of an unlocked lock or of a semaphore, unless another
 // client holds it.
-func (l *Lock) Remove(ctx context.Context) error { return l.remove(ctx) }
+func (l *Lock) Remove(ctx context.Context) error { return retryCleanup(ctx, l.remove) }
 
 func (c *Client) removeLock(ctx context.Context, key string) error {
 	e, _, err := c.KV.Get(ctx, key, QueryOptions{Consistency: Consistent})
@@ -267,4 +276,19 @@ func (l *Lock) markLost() {
 func isTransient(err error) bool {
 	var e *Error
 	return !errors.As(err, &e) || e.Status >= http.StatusInternalServerError || e.Status == http.StatusTooManyRequests
+}
+
+// retryCleanup calls the idempotent operation op until it succeeds, so that a leader
+// election does not leave a lock or session behind. It gives up after cleanupRetryTime,
+// and at once if the agent is unreachable or the error is permanent.
+func retryCleanup(ctx context.Context, op func(context.Context) error) error {
+	retryCtx, cancel := context.WithTimeout(ctx, cleanupRetryTime)
+	defer cancel()
+	var retry backoff
+	for {
+		err := op(ctx)
+		if !errors.As(err, new(*Error)) || !isTransient(err) || !retry.wait(retryCtx) {
+			return err
+		}
+	}
 }

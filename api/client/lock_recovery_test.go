@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -116,6 +117,49 @@ func TestLockDelayIsSameAtClientAndServer(t *testing.T) {
 		link.setFaults(nil)
 		if _, err := c.Lock(t.Context(), "other", client.LockOptions{LockDelay: 500}); err == nil || !strings.Contains(err.Error(), "500ns") {
 			t.Errorf("Lock with a 500ns lock-delay: error = %v, want it rejected", err)
+		}
+	})
+}
+
+// Each request that Unlock and Remove send fails in turn, before or after it is applied.
+func TestUnlockSurvivesLeaderElection(t *testing.T) {
+	for _, failure := range []fault{serverError, leaderLost} {
+		for _, n := range []int{1, 2} {
+			for failAt, reached := int32(1), true; reached; failAt++ {
+				synctest.Test(t, func(t *testing.T) {
+					f := newFakeAgent()
+					c, link := f.connect(t)
+					l, err := acquireLockOrSlot(t.Context(), c, n)
+					if err != nil {
+						t.Fatal(err)
+					}
+					synctest.Wait()
+					var requests atomic.Int32
+					link.setFaults(func(*http.Request) fault {
+						if requests.Add(1) == failAt {
+							return failure
+						}
+						return noFault
+					})
+					err = errors.Join(l.Unlock(t.Context()), l.Remove(t.Context()))
+					if err != nil || len(f.keys)+len(f.sessions) > 0 {
+						t.Errorf("fault %d in request %d, n=%d: error = %v, keys = %v, sessions = %v, want none", failure, failAt, n, err, f.keys, f.sessions)
+					}
+					reached = requests.Load() >= failAt
+				})
+			}
+		}
+	}
+}
+
+func TestUnlockGivesUpWithoutLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, link := newFakeAgent().connect(t)
+		l := mustLock(t, c, "k", client.LockOptions{})
+		link.setFaults(func(*http.Request) fault { return serverError })
+		start := time.Now()
+		if err := l.Unlock(t.Context()); err == nil || time.Since(start) > 20*time.Second {
+			t.Errorf("Unlock() = %v after %v, want an error within 20s", err, time.Since(start))
 		}
 	})
 }

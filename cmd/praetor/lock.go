@@ -59,7 +59,8 @@ type lockOptions struct {
 }
 
 // releaseTimeout limits how long releasing the lock may take after the command exits.
-const releaseTimeout = 5 * time.Second
+// It leaves time for a leader election.
+const releaseTimeout = 15 * time.Second
 
 func lock(ctx context.Context, c *invocation, o lockOptions) error {
 	switch {
