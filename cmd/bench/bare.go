@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -18,25 +20,22 @@ import (
 const bareCommand = "serve-bare"
 
 // startBare starts the bare handlers in their own process.
-func startBare(dir string) (*process, target, error) {
-	t := target{name: "bare", role: "bare"}
-	for _, addr := range []*string{&t.http, &t.dns} {
-		port, err := freePort()
-		if err != nil {
-			return nil, t, err
-		}
-		*addr = net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
+func (c *cluster) startBare(ctx context.Context) error {
+	httpAddr, err1 := freeAddr()
+	dnsAddr, err2 := freeAddr()
+	self, err3 := os.Executable()
+	if err := errors.Join(err1, err2, err3); err != nil {
+		return err
 	}
-	self, err := os.Executable()
+	p, err := spawn(filepath.Join(c.dir, "bare.log"), self, bareCommand, httpAddr, dnsAddr)
 	if err != nil {
-		return nil, t, err
+		return err
 	}
-	p, err := spawn(filepath.Join(dir, "bare.log"), self, bareCommand, t.http, t.dns)
-	if err != nil {
-		return nil, t, err
-	}
-	t.pids = []int{p.cmd.Process.Pid}
-	return p, t, nil
+	c.agents, c.http, c.dns = []*process{p}, []string{httpAddr}, []string{dnsAddr}
+	return eventually(ctx, func() error {
+		_, err := requestOnce(httpAddr, "GET", "/", nil)
+		return errors.Join(err, c.checkRunning())
+	})
 }
 
 // serveBare serves constant HTTP and DNS responses until either server fails.
@@ -51,7 +50,7 @@ func serveBare(httpAddr, dnsAddr string) error {
 var bareKV = fmt.Appendf(nil, `[{"LockIndex":0,"Key":"bench/kv/999","Flags":0,"Value":"%088d","CreateIndex":1000,"ModifyIndex":1000}]`, 0)
 
 // bareHealth has the same size as a health response.
-var bareHealth = fmt.Appendf(nil, "[%04500d]", 0)
+var bareHealth = fmt.Appendf(nil, "[%q,%04488d]", serviceName, 0)
 
 func bareHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")

@@ -51,6 +51,14 @@ func encodeRequest(method, path string, body []byte) []byte {
 	return append(append(b, "\r\n"...), body...)
 }
 
+// withToken returns a copy of an encoded request that carries token, if there is one.
+func withToken(req []byte, token string) []byte {
+	if token == "" {
+		return req
+	}
+	return bytes.Replace(req, []byte("\r\n"), []byte("\r\nX-Consul-Token: "+token+"\r\n"), 1)
+}
+
 // do sends a request and reads the response.
 func (c *conn) do(req []byte) (response, error) {
 	if _, err := c.Write(req); err != nil {
@@ -72,12 +80,17 @@ func (c *conn) doOK(req []byte) (response, error) {
 // requestOnce sends one request on a new connection. A status of 400 or above is an
 // error.
 func requestOnce(addr, method, path string, body []byte) (response, error) {
+	return sendOnce(addr, encodeRequest(method, path, body))
+}
+
+// sendOnce is like requestOnce for an encoded request.
+func sendOnce(addr string, req []byte) (response, error) {
 	c, err := dial(addr, 4096)
 	if err != nil {
 		return response{}, err
 	}
 	defer c.Close()
-	resp, err := c.doOK(encodeRequest(method, path, body))
+	resp, err := c.doOK(req)
 	if err != nil {
 		return response{}, fmt.Errorf("%s: %w", addr, err)
 	}

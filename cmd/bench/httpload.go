@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"context"
 	"encoding/base64"
 	"fmt"
 	"strconv"
@@ -21,16 +23,23 @@ func nthValue(n int) []byte { return fmt.Appendf(nil, "%064d", n) }
 // valuesPerKey is the number of distinct values that each key cycles through.
 const valuesPerKey = 7
 
-// httpLoad cycles through the requests. Each worker starts at a different offset.
-func httpLoad(addr string, requests [][]byte) opener {
+// httpLoad cycles through the requests. Each worker starts at a different offset. A
+// response counts as a failure unless its body contains want, because an agent also
+// returns status 200 for a result that is empty or that ACLs have filtered.
+func httpLoad(t target, requests [][]byte, want string) opener {
+	requests = mapSlice(requests, func(r []byte) []byte { return withToken(r, t.token) })
+	wanted := []byte(want)
 	return func(worker int) (exchange, func() error, error) {
-		c, err := dial(addr, 4096)
+		c, err := dial(t.http, 4096)
 		if err != nil {
 			return nil, nil, err
 		}
 		offset := worker * 37
 		return func(seq int) error {
-			_, err := c.doOK(requests[(offset+seq)%len(requests)])
+			resp, err := c.doOK(requests[(offset+seq)%len(requests)])
+			if err == nil && !bytes.Contains(resp.body, wanted) {
+				err = fmt.Errorf("response %.100q lacks %q", resp.body, want)
+			}
 			return err
 		}, c.Close, nil
 	}
@@ -73,24 +82,33 @@ func registration(i int) []byte {
 		i, i+1, serviceName)
 }
 
-// populate writes the workloads' data through the agent at addr.
-func populate(addr string) error {
-	c, err := dial(addr, 4096)
+// populate writes the workloads' data through a target, and waits until it serves them.
+func populate(ctx context.Context, t target) error {
+	const writers = 50
+	requests := putRequests()[:numKeys]
+	for i := range numInstances {
+		requests = append(requests, encodeRequest("PUT", "/v1/catalog/register", registration(i)))
+	}
+	err := runWorkers(writers, func(worker int) error {
+		c, err := dial(t.http, 4096)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		for i := worker; i < len(requests) && err == nil; i += writers {
+			_, err = c.doOK(requests[i])
+		}
+		return err
+	})
+	if err != nil || t.dns == "" {
+		return err
+	}
+	query, closeConn, err := dnsLoad(t.dns, serviceName+".service.consul", typeA)(0)
 	if err != nil {
 		return err
 	}
-	defer c.Close()
-	for _, r := range putRequests()[:numKeys] {
-		if _, err := c.doOK(r); err != nil {
-			return fmt.Errorf("%s: %w", addr, err)
-		}
-	}
-	for i := range numInstances {
-		if _, err := c.doOK(encodeRequest("PUT", "/v1/catalog/register", registration(i))); err != nil {
-			return fmt.Errorf("%s: %w", addr, err)
-		}
-	}
-	return nil
+	defer closeConn()
+	return eventually(ctx, func() error { return query(0) })
 }
 
 // cleanUp deletes the workloads' data.

@@ -132,6 +132,9 @@ func (l *largeRun) transfer(ctx context.Context, method string, body io.Reader, 
 	if err != nil {
 		return err
 	}
+	if token := l.cluster.managementToken; token != "" {
+		req.Header.Set("X-Consul-Token", token)
+	}
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return err

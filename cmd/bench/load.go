@@ -27,6 +27,15 @@ func (s *sample) rate() float64 {
 	return float64(s.latencies.Summary().Count) / s.elapsed.Seconds()
 }
 
+// speed returns the value that ratios compare: the rate or, for a workload without one,
+// the inverse of the longest latency. It is 0 if no request succeeded.
+func (s *sample) speed() float64 {
+	if longest := s.latencies.Summary().Max; s.elapsed == 0 && longest > 0 {
+		return 1 / longest.Seconds()
+	}
+	return s.rate()
+}
+
 // An exchange sends one request and reads its response. seq is the exchange's sequence
 // number on its connection.
 type exchange func(seq int) error

@@ -6,8 +6,10 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -27,13 +29,16 @@ type bench struct {
 	idleTime  time.Duration // idle time after the soak test
 	targets   []target
 	cluster   *cluster // nil if no cluster was started
+	figures   []figure // recorded by a custom workload
+	lastStep  string   // name of its latest step
 	out       io.Writer
 }
 
 // options holds the command-line options that select what to run.
 type options struct {
 	addr, dns, pids, only, program string
-	start, bare, asJSON            bool
+	against, roles                 string
+	start, bare, secure, asJSON    bool
 	extraArgs                      []string // unexpected positional arguments
 }
 
@@ -60,6 +65,10 @@ func exit(err error) {
 	os.Exit(0)
 }
 
+// comparisonDefaults holds the defaults of -against: short rounds, so that the programs
+// see the same background load.
+var comparisonDefaults = []string{"-rounds=3", "-for=1s", "-warmup=200ms", "-targets=leader,client,cached", "-only=kv-put,kv-get,health,dns-a"}
+
 func parseFlags() (*bench, options) {
 	b, o := &bench{out: os.Stdout}, options{}
 	flag.StringVar(&o.addr, "addr", "", "`HOST:PORT` of the agents to measure, separated by commas")
@@ -67,6 +76,11 @@ func parseFlags() (*bench, options) {
 	flag.StringVar(&o.pids, "pids", "", "`PID` of their processes if they run on this host, in the same order, to report their CPU time")
 	flag.BoolVar(&o.start, "start", false, "start three servers and a client, and measure them and the bare handlers")
 	flag.StringVar(&o.program, "program", "", "praetor binary `FILE` to start; built from source by default")
+	flag.StringVar(&o.against, "against", "", "compare with these `PROGRAMS`, separated by commas: a praetor, consul or etcd binary, a git revision, bare, or open (the same binary without -secure);\n"+
+		"implies -start, and changes the defaults to "+strings.Join(comparisonDefaults, " "))
+	flag.BoolVar(&o.secure, "secure", false, "start clusters with tokens, mutual TLS between agents and a gossip key")
+	flag.StringVar(&o.roles, "targets", strings.Join(defaultRoles, ","), "measure at these `AGENTS` of a started cluster: leader, follower, client, cached (a client with dns_config.use_cache; DNS only)")
+	flag.StringVar(&bindAddr, "bind", bindAddr, "loopback `ADDRESS` on which started programs listen")
 	flag.BoolVar(&o.bare, "bare", false, "measure bare net/http and miekg/dns handlers too")
 	flag.StringVar(&o.only, "only", "", "run only these `WORKLOADS`, separated by commas; default: all except waiters, soak, large, services and storm")
 	flag.BoolVar(&o.asJSON, "json", false, "print JSON; times are in microseconds")
@@ -84,6 +98,14 @@ func parseFlags() (*bench, options) {
 	flag.Usage = usage
 	flag.Parse()
 	o.extraArgs = flag.Args()
+	if o.against != "" {
+		defaults := comparisonDefaults
+		if customWorkloads[o.only] != nil {
+			defaults = nil // these take minutes for one round
+		}
+		// Parse again, so that the command line overrides the defaults.
+		flag.CommandLine.Parse(slices.Concat(defaults, os.Args[1:]))
+	}
 	return b, o
 }
 
@@ -98,91 +120,170 @@ func usage() {
 		"  services           register -services services, each with a check, on one agent\n"+
 		"  storm              restart -agents simulated agents simultaneously, under write load\n\n"+
 		"  bench -start                       run the default workloads on a new cluster\n"+
+		"  bench -against HEAD~1,consul       compare with another revision and with Consul\n"+
+		"  bench -secure -against open        measure the cost of tokens and TLS\n"+
 		"  bench -addr 10.0.0.1:8500,10.0.0.2:8500 -only kv-put,kv-get -rounds 3\n\nOptions:\n")
 	flag.PrintDefaults()
 }
 
+// progress prints a line to standard error.
+func progress(format string, args ...any) { fmt.Fprintf(os.Stderr, format+"\n", args...) }
+
+func splitList(s string) []string {
+	return strings.FieldsFunc(s, func(r rune) bool { return r == ',' })
+}
+
+// check rejects invalid options before anything is built or started.
+func (b *bench) check(o options) error {
+	switch start := o.start || o.against != ""; {
+	case len(o.extraArgs) > 0:
+		return fmt.Errorf("unexpected arguments: %s; run with -h for usage", strings.Join(o.extraArgs, " "))
+	case o.addr != "" && (start || o.secure):
+		return errors.New("-addr cannot be combined with -start, -against or -secure")
+	case o.addr == "" && !start:
+		return errors.New("no target to measure: use -start, -against or -addr; run with -h for usage")
+	case b.rounds < 1 || b.conns < 1 || b.durations.measure <= 0:
+		return errors.New("-rounds, -conns and -for must be positive")
+	case !net.ParseIP(bindAddr).To4().IsLoopback():
+		return fmt.Errorf("-bind: %q is not an IPv4 loopback address", bindAddr)
+	}
+	for role := range strings.SplitSeq(o.roles, ",") {
+		if role != "cached" && !slices.Contains(defaultRoles, role) {
+			return fmt.Errorf("-targets: unknown target %q; use leader, follower, client or cached", role)
+		}
+	}
+	if customWorkloads[o.only] != nil {
+		return nil
+	}
+	_, err := selectWorkloads(o.only)
+	return err
+}
+
 func (b *bench) run(ctx context.Context, o options) error {
-	if err := b.findTargets(ctx, o); err != nil {
+	if err := b.check(o); err != nil {
 		return err
 	}
-	if b.cluster != nil {
-		defer b.cluster.stop()
-	}
-	if custom := customWorkloads[o.only]; custom != nil {
-		return custom(ctx, b)
-	}
-	chosen, err := selectWorkloads(o.only)
+	dir, err := os.MkdirTemp("", "praetor-bench-")
 	if err != nil {
 		return err
 	}
-	if o.bare || o.start {
-		dir, err := os.MkdirTemp("", "praetor-bench-")
-		if err != nil {
-			return err
-		}
-		defer os.RemoveAll(dir)
-		p, t, err := startBare(dir)
-		if err != nil {
-			return err
-		}
-		defer p.stop()
-		b.targets = append(b.targets, t)
+	defer os.RemoveAll(dir)
+	var programs []program
+	if o.addr == "" {
+		programs, err = findPrograms(ctx, o, dir)
+	} else if b.targets, err = resolveTargets(splitList(o.addr), splitList(o.dns)); err == nil {
+		err = addPIDs(b.targets, splitList(o.pids))
 	}
+	if err != nil {
+		return err
+	}
+	if custom := customWorkloads[o.only]; custom != nil {
+		return b.runCustom(ctx, o, programs, custom)
+	}
+	if (o.bare || o.start && o.against == "") && !slices.Contains(splitList(o.against), "bare") {
+		programs = append(programs, program{name: "bare", kind: kindBare})
+	}
+	stop, err := b.start(ctx, programs, splitList(o.roles))
+	defer stop()
+	if err != nil {
+		return err
+	}
+	chosen, _ := selectWorkloads(o.only) // already checked
 	rows, err := b.measure(ctx, chosen)
 	if o.asJSON {
 		return errors.Join(err, writeJSON(b.out, rows))
 	}
 	writeTable(b.out, rows) // includes the rows completed before an error
-	return err
-}
-
-// findTargets starts the cluster, or queries the agents at the given addresses for
-// their roles.
-func (b *bench) findTargets(ctx context.Context, o options) (err error) {
-	split := func(s string) []string { return strings.FieldsFunc(s, func(r rune) bool { return r == ',' }) }
-	switch {
-	case len(o.extraArgs) > 0:
-		return fmt.Errorf("unexpected arguments: %s; run with -h for usage", strings.Join(o.extraArgs, " "))
-	case o.start && o.addr != "":
-		return errors.New("-start and -addr are mutually exclusive")
-	case o.start:
-		if b.cluster, err = startCluster(ctx, o.program); err != nil {
-			return err
-		}
-		b.printIdleMemory()
-		if b.targets, err = b.cluster.targets(); err != nil {
-			b.cluster.stop()
-		}
-	case o.addr != "":
-		if b.targets, err = resolveTargets(split(o.addr), split(o.dns)); err == nil {
-			err = addPIDs(b.targets, split(o.pids))
-		}
-	default:
-		err = errors.New("no target to measure: use -start or -addr; run with -h for usage")
+	if o.against != "" {
+		writeComparison(b.out, rows)
 	}
 	return err
 }
 
+// runCustom runs a workload that prints its own report.
+func (b *bench) runCustom(ctx context.Context, o options, programs []program, custom func(context.Context, *bench) error) error {
+	if o.against == "" {
+		stop, err := b.start(ctx, programs, defaultRoles)
+		defer stop()
+		if err != nil {
+			return err
+		}
+		return custom(ctx, b)
+	}
+	out := b.out
+	if o.asJSON {
+		b.out = os.Stderr
+	}
+	rows, err := b.compareCustom(ctx, programs, custom)
+	if o.asJSON {
+		return errors.Join(err, writeJSON(out, rows))
+	}
+	if len(rows) > 0 {
+		writeFigures(out, programs, rows)
+	}
+	return err
+}
+
+// start starts the programs concurrently and adds their agents with the given roles to
+// the targets. The caller must call stop, even after an error.
+func (b *bench) start(ctx context.Context, programs []program, roles []string) (stop func(), err error) {
+	clusters := make([]*cluster, len(programs))
+	stop = func() {
+		for _, c := range clusters {
+			if c != nil {
+				c.stop()
+			}
+		}
+	}
+	targets := make([][]target, len(programs))
+	err = runWorkers(len(programs), func(i int) (err error) {
+		p := programs[i]
+		p.cached = slices.Contains(roles, "cached")
+		progress("starting %s", p.name)
+		if clusters[i], err = p.start(ctx); err == nil {
+			targets[i], err = clusters[i].targets()
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", p.name, err)
+		}
+		return nil
+	})
+	if err != nil {
+		return stop, err
+	}
+	// Order by role, so that the targets of a ratio are measured back to back.
+	for _, role := range append(slices.Clone(roles), "bare") {
+		for i, all := range targets {
+			if j := slices.IndexFunc(all, func(t target) bool { return t.role == role }); j >= 0 {
+				t := all[j]
+				t.name, t.program, t.pids = role, programs[i].name, clusters[i].pids()
+				t.baseline = i > 0 || role == "bare"
+				b.targets = append(b.targets, t)
+			}
+		}
+	}
+	if len(programs) > 0 && programs[0].kind != kindBare {
+		b.cluster = clusters[0]
+		b.printIdleMemory()
+	}
+	return stop, nil
+}
+
 // printIdleMemory prints the memory usage of the idle agents.
 func (b *bench) printIdleMemory() {
-	for i, pid := range b.cluster.pids() {
-		name := fmt.Sprintf("server %d", i+1)
-		if i == numServers {
-			name = "client"
-		}
-		fmt.Fprintf(os.Stderr, "%s idle: %.1f MiB resident\n", name, float64(residentBytes(pid))/(1<<20))
+	for _, p := range b.cluster.agents {
+		progress("%s idle: %.1f MiB resident", p.name(), float64(residentBytes(p.cmd.Process.Pid))/(1<<20))
 	}
 }
 
 // measure runs the workloads in order, each against every target.
 func (b *bench) measure(ctx context.Context, chosen []workload) (rows []row, err error) {
 	for _, t := range b.targets {
-		if t.role == "bare" {
+		if t.kind == kindBare || t.kind == kindEtcd {
 			continue
 		}
-		if err := populate(t.http); err != nil {
-			return nil, err
+		if err := populate(ctx, t); err != nil {
+			return nil, fmt.Errorf("%s: %w", t, err)
 		}
 		defer func() {
 			if e := cleanUp(t.http); err == nil {
@@ -191,42 +292,13 @@ func (b *bench) measure(ctx context.Context, chosen []workload) (rows []row, err
 		}()
 	}
 	for _, w := range chosen {
-		fmt.Fprintf(os.Stderr, "%s: %s\n", w.name, w.description)
+		progress("%s: %s", w.name, w.description)
 		results, err := b.measureOne(ctx, w)
 		if err != nil {
 			return rows, fmt.Errorf("%s: %w", w.name, err)
 		}
 		setRatios(results)
 		rows = append(rows, results...)
-	}
-	return rows, nil
-}
-
-func (b *bench) measureOne(ctx context.Context, w workload) (rows []row, err error) {
-	samples := make([][]*sample, len(b.targets))
-	settings := *b
-	if w.conns > 0 {
-		settings.conns = w.conns
-	}
-	for range b.rounds {
-		for i, t := range b.targets {
-			if t.role == "bare" && !w.bare {
-				continue
-			}
-			s, err := w.run(ctx, &settings, t)
-			if errors.Is(err, errSkip) {
-				continue
-			}
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", t.name, err)
-			}
-			samples[i] = append(samples[i], s)
-		}
-	}
-	for i, t := range b.targets {
-		if len(samples[i]) > 0 {
-			rows = append(rows, summarize(w, t, samples[i]))
-		}
 	}
 	return rows, nil
 }

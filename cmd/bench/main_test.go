@@ -19,8 +19,8 @@ func TestPositionalArgumentsAreRejected(t *testing.T) {
 func TestFailedStartReturnsErrorAndCleansUp(t *testing.T) {
 	tmp := t.TempDir()
 	t.Setenv("TMPDIR", tmp)
-	if _, err := startCluster(t.Context(), filepath.Join(tmp, "missing")); err == nil {
-		t.Error("startCluster() with a missing program = nil, want an error")
+	if _, err := (program{binary: filepath.Join(tmp, "missing")}).start(t.Context()); err == nil {
+		t.Error("start() with a missing program = nil, want an error")
 	}
 	if files, err := os.ReadDir(tmp); err != nil || len(files) > 0 {
 		t.Errorf("temporary files = %v, %v; want none", files, err)

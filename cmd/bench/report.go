@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
 )
@@ -14,6 +15,7 @@ import (
 // target. Times are in microseconds.
 type row struct {
 	Workload, Target string
+	Program          string `json:",omitempty"`
 	Rounds           int
 	Rate             float64 // responses per second, or 0
 	P50, P90         float64
@@ -22,21 +24,21 @@ type row struct {
 	Ratio            float64 // rate divided by that of the first target
 	OfBare           float64 // rate divided by that of the bare handler, or 0
 	Errors           uint64
-	Error            string `json:",omitempty"` // one of the errors
-	Consul           string `json:",omitempty"` // Consul 1.13 for comparison
+	Error            string  `json:",omitempty"` // one of the errors
+	Versus           []ratio `json:",omitempty"` // speed divided by that of each program of -against
 }
 
 // summarize returns the medians of the samples.
 func summarize(w workload, t target, samples []*sample) row {
-	r := row{Workload: w.name, Target: t.name, Rounds: len(samples), Consul: w.consul[t.role]}
+	r := row{Workload: w.name, Target: t.name, Rounds: len(samples), Program: t.program}
 	micros := func(d time.Duration) float64 { return float64(d) / 1e3 }
 	quantile := func(q float64) float64 {
-		return median(samples, func(s *sample) float64 { return micros(s.latencies.Summary().Quantile(q)) })
+		return medianOf(samples, func(s *sample) float64 { return micros(s.latencies.Summary().Quantile(q)) })
 	}
-	r.Rate = median(samples, (*sample).rate)
+	r.Rate = medianOf(samples, (*sample).rate)
 	r.P50, r.P90, r.P99, r.P999 = quantile(0.5), quantile(0.9), quantile(0.99), quantile(0.999)
-	r.Max = median(samples, func(s *sample) float64 { return micros(s.latencies.Summary().Max) })
-	r.CPU = median(samples, func(s *sample) float64 { return micros(s.cpu) / float64(max(1, s.latencies.Summary().Count)) })
+	r.Max = medianOf(samples, func(s *sample) float64 { return micros(s.latencies.Summary().Max) })
+	r.CPU = medianOf(samples, func(s *sample) float64 { return micros(s.cpu) / float64(max(1, s.latencies.Summary().Count)) })
 	for _, s := range samples {
 		if r.Errors += s.errors; s.err != nil {
 			r.Error = s.err.Error()
@@ -45,13 +47,13 @@ func summarize(w workload, t target, samples []*sample) row {
 	return r
 }
 
-// median returns the median of f over the samples.
-func median(samples []*sample, f func(*sample) float64) float64 {
-	var all []float64
-	for _, s := range samples {
-		all = append(all, f(s))
-	}
-	slices.SortFunc(all, cmp.Compare)
+// medianOf returns the median of f over the samples.
+func medianOf(samples []*sample, f func(*sample) float64) float64 {
+	return median(mapSlice(samples, f))
+}
+
+func median(values []float64) float64 {
+	all := slices.Sorted(slices.Values(values))
 	return (all[(len(all)-1)/2] + all[len(all)/2]) / 2
 }
 
@@ -71,7 +73,7 @@ func setRatios(rows []row) {
 // writeTable prints the rows as a table.
 func writeTable(out io.Writer, rows []row) {
 	tw := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw, "workload\ttarget\tper s\tp50\tp90\tp99\tp99.9\tmax\tCPU\tratio\tof bare\terrors\tConsul 1.13")
+	fmt.Fprintln(tw, "workload\tprogram\ttarget\tper s\tp50\tp90\tp99\tp99.9\tmax\tCPU\tratio\tof bare\terrors")
 	last := ""
 	for _, r := range rows {
 		name := r.Workload
@@ -79,19 +81,19 @@ func writeTable(out io.Writer, rows []row) {
 			name = ""
 		}
 		last = r.Workload
-		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s\n", name, r.Target, formatRate(r.Rate),
+		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\n", name, cmp.Or(r.Program, "-"), r.Target, formatRate(r.Rate),
 			formatMicros(r.P50), formatMicros(r.P90), formatMicros(r.P99), formatMicros(r.P999), formatMicros(r.Max), formatMicros(r.CPU),
-			formatRatio(r.Ratio), formatRatio(r.OfBare), r.Errors, cmp.Or(r.Consul, "-"))
+			formatRatio(r.Ratio), formatRatio(r.OfBare), r.Errors)
 	}
 	tw.Flush()
 	for _, r := range rows {
 		if r.Error != "" {
-			fmt.Fprintf(out, "%s at %s: %s\n", r.Workload, r.Target, r.Error)
+			fmt.Fprintf(out, "%s at %s: %s\n", r.Workload, strings.TrimSpace(r.Program+" "+r.Target), r.Error)
 		}
 	}
 }
 
-func writeJSON(out io.Writer, rows []row) error {
+func writeJSON(out io.Writer, rows any) error {
 	enc := json.NewEncoder(out)
 	enc.SetIndent("", "  ")
 	return enc.Encode(rows)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -44,24 +45,29 @@ func (p *process) stop() {
 	<-p.done
 }
 
-// cluster is the cluster that -start starts: three servers and a client agent.
+// cluster holds the processes of one program, usually three servers and a client agent.
 type cluster struct {
 	dir       string
-	program   string
+	program   program
+	flags     []string // for every agent
 	agents    []*process
 	http      []string // by agent
 	dns       []string
 	joinFlags []string // -retry-join flags for the servers
+
+	managementToken, token string // with -secure
 }
 
 const numServers = 3
 
-// startCluster builds the program, unless one is given, and starts the agents on free
-// ports in a temporary directory. It retries a few times, because another process may
-// take a port before the agent binds it.
-func startCluster(ctx context.Context, program string) (c *cluster, err error) {
+// bindAddr is the address on which started programs listen. Only -bind sets it.
+var bindAddr = "127.0.0.1"
+
+// start starts a cluster of the program on free ports in a temporary directory. It
+// retries a few times, because another process may take a port before the agent binds it.
+func (p program) start(ctx context.Context) (c *cluster, err error) {
 	for range 3 {
-		if c, err = tryStart(ctx, program); !errors.Is(err, errExited) {
+		if c, err = tryStart(ctx, p); !errors.Is(err, errExited) {
 			break
 		}
 	}
@@ -71,8 +77,8 @@ func startCluster(ctx context.Context, program string) (c *cluster, err error) {
 // errExited indicates that an agent exited during startup.
 var errExited = errors.New("exited")
 
-func tryStart(ctx context.Context, program string) (_ *cluster, err error) {
-	c := &cluster{program: program}
+func tryStart(ctx context.Context, p program) (_ *cluster, err error) {
+	c := &cluster{program: p}
 	if c.dir, err = os.MkdirTemp("", "praetor-bench-"); err != nil {
 		return nil, err
 	}
@@ -81,26 +87,59 @@ func tryStart(ctx context.Context, program string) (_ *cluster, err error) {
 			c.stop()
 		}
 	}()
-	if c.program == "" {
-		c.program = filepath.Join(c.dir, "praetor")
-		if out, err := exec.Command("go", "build", "-o", c.program, "praetor/cmd/praetor").CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("go build: %w\n%s", err, out)
+	switch p.kind {
+	case kindBare:
+		err = c.startBare(ctx)
+	case kindEtcd:
+		err = errors.New("not supported")
+	default:
+		err = c.startAgents(ctx)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w\n%s", err, c.logs())
+	}
+	return c, nil
+}
+
+// startAgents starts the agents of Praetor or Consul and waits until they are ready.
+func (c *cluster) startAgents(ctx context.Context) (err error) {
+	// All of the benchmark's clients share one address.
+	config := map[string]any{"limits": map[string]int{"http_max_conns_per_client": 1 << 20}}
+	if c.program.kind == kindConsul {
+		if c.flags, err = consulFlags(ctx, c.program.binary); err != nil {
+			return err
+		}
+		// Consul refuses a limit above that on open files.
+		config["limits"] = map[string]int{"http_max_conns_per_client": 10000}
+	}
+	if c.program.secure {
+		if err := c.configureSecurity(config); err != nil {
+			return err
 		}
 	}
-	// All of the benchmark's clients share one address.
-	limits := []byte(`{"limits": {"http_max_conns_per_client": 1048576}}`)
-	if err := os.WriteFile(filepath.Join(c.dir, "limits.json"), limits, 0o600); err != nil {
-		return nil, err
+	text, _ := json.Marshal(config) // never fails
+	file := filepath.Join(c.dir, "config.json")
+	if err := os.WriteFile(file, text, 0o600); err != nil {
+		return err
 	}
+	c.flags = append(c.flags, "-config-file="+file)
 	for i := range numServers {
 		if err := c.startAgent(fmt.Sprintf("s%d", i+1), true, fmt.Sprintf("-bootstrap-expect=%d", numServers)); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if err := c.startAgent("client", false); err != nil {
-		return nil, err
+		return err
 	}
-	return c, c.waitReady(ctx)
+	if c.program.cached {
+		if err := c.startAgent("cached", false, "-hcl=dns_config{use_cache=true}"); err != nil {
+			return err
+		}
+	}
+	if err := eventually(ctx, c.checkReady); err != nil || !c.program.secure {
+		return err
+	}
+	return c.createToken(ctx)
 }
 
 // startAgent starts another agent, which joins the existing servers.
@@ -113,30 +152,29 @@ func (c *cluster) startAgent(name string, server bool, flags ...string) error {
 		}
 	}
 	flag := func(name string, v any) string { return fmt.Sprintf("-%s=%v", name, v) }
-	args := []string{"agent", "-bind=127.0.0.1", "-client=127.0.0.1", "-serf-wan-port=-1", "-log-level=warn",
-		flag("config-file", filepath.Join(c.dir, "limits.json")),
+	args := []string{"agent", flag("bind", bindAddr), flag("client", bindAddr), "-serf-wan-port=-1", "-log-level=warn",
 		flag("http-port", ports[0]), flag("dns-port", ports[1]), flag("server-port", ports[2]), flag("serf-lan-port", ports[3])}
 	if server {
 		args = append(args, "-server")
-		c.joinFlags = append(c.joinFlags, fmt.Sprintf("-retry-join=127.0.0.1:%d", ports[3]))
+		c.joinFlags = append(c.joinFlags, fmt.Sprintf("-retry-join=%s:%d", bindAddr, ports[3]))
 	}
-	args = append(args, flags...)
+	args = append(append(args, c.flags...), flags...)
 	args = append(args, flag("node", name), flag("data-dir", filepath.Join(c.dir, name)), "-retry-interval=200ms")
-	p, err := spawn(filepath.Join(c.dir, name+".log"), c.program, append(args, c.joinFlags...)...)
+	p, err := spawn(filepath.Join(c.dir, name+".log"), c.program.binary, append(args, c.joinFlags...)...)
 	if err != nil {
 		return err
 	}
 	p.server = server
 	c.agents = append(c.agents, p)
-	c.http = append(c.http, fmt.Sprintf("127.0.0.1:%d", ports[0]))
-	c.dns = append(c.dns, fmt.Sprintf("127.0.0.1:%d", ports[1]))
+	c.http = append(c.http, fmt.Sprintf("%s:%d", bindAddr, ports[0]))
+	c.dns = append(c.dns, fmt.Sprintf("%s:%d", bindAddr, ports[1]))
 	return nil
 }
 
 // freePort returns a port that is free for TCP and UDP.
 func freePort() (int, error) {
 	for range 100 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		l, err := net.Listen("tcp", bindAddr+":0")
 		if err != nil {
 			return 0, err
 		}
@@ -151,19 +189,25 @@ func freePort() (int, error) {
 	return 0, errors.New("found no port that is free for both TCP and UDP")
 }
 
+// freeAddr returns a HOST:PORT that is free for TCP and UDP.
+func freeAddr() (string, error) {
+	port, err := freePort()
+	return fmt.Sprintf("%s:%d", bindAddr, port), err
+}
+
 // readyTimeout limits how long the cluster may take to start.
 const readyTimeout = 30 * time.Second
 
-// waitReady waits until the cluster has three voters and every agent knows the leader.
-func (c *cluster) waitReady(ctx context.Context) error {
+// eventually calls check until it succeeds, an agent exits or readyTimeout expires.
+func eventually(ctx context.Context, check func() error) error {
 	deadline := time.Now().Add(readyTimeout)
 	for {
-		notReady := c.checkReady()
+		notReady := check()
 		if notReady == nil {
 			return nil
 		}
 		if errors.Is(notReady, errExited) || time.Now().After(deadline) {
-			return fmt.Errorf("the cluster is not ready: %w\n%s", notReady, c.logs())
+			return fmt.Errorf("the cluster is not ready: %w", notReady)
 		}
 		if err := sleep(ctx, 50*time.Millisecond); err != nil {
 			return err
@@ -181,13 +225,22 @@ func (c *cluster) logs() string {
 	return all.String()
 }
 
-func (c *cluster) checkReady() error {
-	for i, addr := range c.http {
+// checkRunning returns an error if a process has exited.
+func (c *cluster) checkRunning() error {
+	for _, p := range c.agents {
 		select {
-		case <-c.agents[i].done:
-			return fmt.Errorf("the agent at %s %w", addr, errExited)
+		case <-p.done:
+			return fmt.Errorf("%s %w", p.name(), errExited)
 		default:
 		}
+	}
+	return nil
+}
+
+// checkReady returns nil if there are three voters and every agent knows the leader.
+func (c *cluster) checkReady() error {
+	if err := c.checkRunning(); err != nil {
+		return err
 	}
 	for _, addr := range c.http {
 		if resp, err := requestOnce(addr, "GET", "/v1/status/leader", nil); err != nil {
@@ -215,23 +268,19 @@ func countQuoted(b []byte) int {
 	return n / 2
 }
 
-// targets returns the leader, a follower and the client agent.
+// targets returns a target for each agent.
 func (c *cluster) targets() ([]target, error) {
-	all, err := resolveTargets(c.http, c.dns)
-	if err != nil {
-		return nil, err
+	if c.program.kind == kindBare {
+		return []target{{kind: kindBare, role: "bare", http: c.http[0], dns: c.dns[0]}}, nil
 	}
-	var chosen []target
-	for _, role := range []string{"leader", "follower", "client"} {
-		for _, t := range all {
-			if t.role == role {
-				t.name, t.pids = role, c.pids()
-				chosen = append(chosen, t)
-				break
-			}
+	all, err := resolveTargets(c.http, c.dns)
+	for i := range all {
+		all[i].token = c.token
+		if c.agents[i].name() == "cached" {
+			all[i].role = "cached"
 		}
 	}
-	return chosen, nil
+	return all, err
 }
 
 func (c *cluster) pids() (pids []int) {

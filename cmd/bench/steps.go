@@ -44,23 +44,31 @@ func (b *bench) runStep(ctx context.Context, name string, rate int, do func(cont
 		return err
 	}
 	fmt.Fprintf(b.out, stepLineFormat, name, formatSeconds(elapsed), formatSeconds(longestWait), fmt.Sprint(writes), fmt.Sprint(after-before))
+	b.figures = append(b.figures, figure{name + " (s)", elapsed.Seconds()})
+	b.lastStep = name
 	return nil
 }
 
 func formatSeconds(d time.Duration) string { return fmt.Sprintf("%.2f s", d.Seconds()) }
 
-// printMemory prints each server's current and peak memory usage.
+// printMemory prints each server's current and peak memory usage, and records the
+// largest.
 func (b *bench) printMemory(ctx context.Context) error {
 	if err := sleep(ctx, memorySettleTime); err != nil {
 		return err
 	}
 	var usage []string
+	var resident, peak int64
 	for _, p := range b.cluster.agents {
 		if pid := p.cmd.Process.Pid; p.server {
 			usage = append(usage, fmt.Sprintf("%s %d (%d)", p.name(), residentBytes(pid)>>20, peakResidentBytes(pid)>>20))
+			resident, peak = max(resident, residentBytes(pid)), max(peak, peakResidentBytes(pid))
 		}
 	}
 	fmt.Fprintf(b.out, "  resident MiB (peak): %s\n", strings.Join(usage, ", "))
+	b.figures = append(b.figures,
+		figure{b.lastStep + ": memory afterward (MiB)", float64(resident >> 20)},
+		figure{b.lastStep + ": peak so far (MiB)", float64(peak >> 20)})
 	return nil
 }
 

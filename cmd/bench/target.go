@@ -2,22 +2,33 @@ package main
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strconv"
 	"time"
 )
 
-// errSkip indicates that a workload does not apply to a target.
-var errSkip = errors.New("does not apply")
+// defaultRoles lists the agents of a started cluster that are measured by default.
+var defaultRoles = []string{"leader", "follower", "client"}
 
 // target is an agent to measure.
 type target struct {
 	name string // its role, plus its address if the role is not unique
-	role string // "leader", "follower", "client" or "bare"
+	role string // "leader", "follower", "client", "cached" or "bare"
 	http string // host:port
 	dns  string // host:port, or "" if unknown
 	pids []int  // the processes that serve its requests, if known
+
+	kind     kind
+	program  string // "" with -addr
+	baseline bool   // the program under test is compared with it
+	token    string // sent with measured requests, if not empty
+}
+
+func (t target) String() string {
+	if t.program == "" || t.kind == kindBare {
+		return t.name
+	}
+	return t.program + " " + t.name
 }
 
 // cpu returns the CPU time that the target's processes have used so far.

@@ -177,7 +177,7 @@ func runWaiters(ctx context.Context, b *bench) error {
 // printWriteLatency measures and prints the latency of a single writer to keys that
 // have no waiters.
 func (b *bench) printWriteLatency(ctx context.Context, t target, label string) error {
-	s, err := closedLoop(ctx, 1, b.durations, httpLoad(t.http, putRequests()), t.cpu)
+	s, err := closedLoop(ctx, 1, b.durations, httpLoad(t, putRequests(), "true"), t.cpu)
 	if err != nil {
 		return err
 	}
@@ -200,7 +200,7 @@ func (b *bench) wakeAll(ctx context.Context, t target, procs []*waiterProcess) e
 	}
 	background := make(chan outcome, 1)
 	go func() {
-		s, err := closedLoop(ctx, 1, phaseDurations{0, 4 * time.Second}, httpLoad(t.http, putRequests()), t.cpu)
+		s, err := closedLoop(ctx, 1, phaseDurations{0, 4 * time.Second}, httpLoad(t, putRequests(), "true"), t.cpu)
 		background <- outcome{s, err}
 	}()
 	for range 2 {

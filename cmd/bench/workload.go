@@ -13,43 +13,43 @@ type workload struct {
 	description string
 	conns       int  // 0 means -conns
 	bare        bool // also run against the bare handlers
-	// consul holds reference results for Consul 1.13, by target role, measured on two
-	// cores with three server processes and 64 connections.
-	consul map[string]string
-	run    func(ctx context.Context, b *bench, t target) (*sample, error)
+	dns         bool // uses DNS instead of HTTP
+	run         func(ctx context.Context, b *bench, t target) (*sample, error)
+}
+
+// appliesTo reports whether the workload can run against t.
+func (w workload) appliesTo(t target) bool {
+	switch {
+	case t.kind == kindBare:
+		return w.bare
+	case w.dns:
+		return t.dns != ""
+	}
+	return t.role != "cached"
 }
 
 // workloads lists the standard workloads in table order.
 var workloads = []workload{
-	{"kv-put", "PUT of 64 bytes to one of 1000 keys", 0, false,
-		map[string]string{"leader": "7.4k/s, p50 7.8 ms", "follower": "5.2k/s"},
-		overHTTP(putRequests())},
-	{"kv-put-1", "the same with one writer on one connection", 1, false,
-		map[string]string{"leader": "p50 1.4 ms"},
-		overHTTP(putRequests())},
-	{"kv-get", "GET of a key, default consistency", 0, true,
-		map[string]string{"leader": "37.6k/s", "follower": "15.3k/s"},
-		overHTTP(getRequests(""))},
-	{"kv-get-stale", "the same with ?stale", 0, true,
-		map[string]string{"follower": "34.5k/s"},
-		overHTTP(getRequests("?stale"))},
-	{"kv-get-consistent", "the same with ?consistent", 0, true,
-		map[string]string{"leader": "22.8k/s"},
-		overHTTP(getRequests("?consistent"))},
-	{"health", "GET /v1/health/service of 5 instances", 0, true,
-		map[string]string{"leader": "14.7k/s", "follower": "4.7k/s"},
-		overHTTP([][]byte{encodeRequest("GET", "/v1/health/service/"+serviceName+"?passing", nil)})},
-	{"txn", "PUT /v1/txn: set a key and get it", 0, false, nil,
-		overHTTP(txnRequests())},
-	{"dns-a", "A query for 5 instances over UDP", 0, true,
-		map[string]string{"leader": "28k/s", "follower": "28k/s"},
-		overDNS(typeA)},
-	{"dns-srv", "SRV query for 5 instances over UDP", 0, true,
-		map[string]string{"leader": "19.5k/s", "follower": "19.5k/s"},
-		overDNS(typeSRV)},
-	{"fanout", "time from a write until each of -watchers watchers of the key wakes up", 0, false,
-		map[string]string{"leader": "last 340 to 520 ms", "follower": "last 340 to 520 ms"},
-		fanOut},
+	{name: "kv-put", description: "PUT of 64 bytes to one of 1000 keys",
+		run: overHTTP(putRequests(), "true")},
+	{name: "kv-put-1", description: "the same with one writer on one connection", conns: 1,
+		run: overHTTP(putRequests(), "true")},
+	{name: "kv-get", description: "GET of a key, default consistency", bare: true,
+		run: overHTTP(getRequests(""), keyPrefix)},
+	{name: "kv-get-stale", description: "the same with ?stale", bare: true,
+		run: overHTTP(getRequests("?stale"), keyPrefix)},
+	{name: "kv-get-consistent", description: "the same with ?consistent", bare: true,
+		run: overHTTP(getRequests("?consistent"), keyPrefix)},
+	{name: "health", description: "GET /v1/health/service of 5 instances", bare: true,
+		run: overHTTP([][]byte{encodeRequest("GET", "/v1/health/service/"+serviceName+"?passing", nil)}, serviceName)},
+	{name: "txn", description: "PUT /v1/txn: set a key and get it",
+		run: overHTTP(txnRequests(), keyPrefix)},
+	{name: "dns-a", description: "A query for 5 instances over UDP", bare: true, dns: true,
+		run: overDNS(typeA)},
+	{name: "dns-srv", description: "SRV query for 5 instances over UDP", bare: true, dns: true,
+		run: overDNS(typeSRV)},
+	{name: "fanout", description: "time from a write until each of -watchers watchers of the key wakes up",
+		run: fanOut},
 }
 
 // customWorkloads lists the workloads that print their own report.
@@ -61,17 +61,14 @@ var customWorkloads = map[string]func(ctx context.Context, b *bench) error{
 	"storm":    runStorm,
 }
 
-func overHTTP(requests [][]byte) func(context.Context, *bench, target) (*sample, error) {
+func overHTTP(requests [][]byte, want string) func(context.Context, *bench, target) (*sample, error) {
 	return func(ctx context.Context, b *bench, t target) (*sample, error) {
-		return closedLoop(ctx, b.conns, b.durations, httpLoad(t.http, requests), t.cpu)
+		return closedLoop(ctx, b.conns, b.durations, httpLoad(t, requests, want), t.cpu)
 	}
 }
 
 func overDNS(qtype uint16) func(context.Context, *bench, target) (*sample, error) {
 	return func(ctx context.Context, b *bench, t target) (*sample, error) {
-		if t.dns == "" {
-			return nil, errSkip
-		}
 		return closedLoop(ctx, b.conns, b.durations, dnsLoad(t.dns, serviceName+".service.consul", qtype), t.cpu)
 	}
 }
