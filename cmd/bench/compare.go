@@ -67,7 +67,7 @@ func (b *bench) measureOne(ctx context.Context, w workload) (rows []row, err err
 		if !w.appliesTo(t) {
 			return nil
 		}
-		s, err := w.run(ctx, &settings, t)
+		s, err := w.measure(ctx, &settings, t)
 		if err != nil {
 			return fmt.Errorf("%s: %w", t, err)
 		}
@@ -110,6 +110,10 @@ func comparedAs(t, other target) string {
 
 // writeComparison prints the rows of the program under test with their ratios.
 func writeComparison(out io.Writer, rows []row) {
+	var failed uint64
+	for _, r := range rows {
+		failed += r.Errors
+	}
 	rows = slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return r.Program != rows[0].Program })
 	var columns []string
 	for _, r := range rows {
@@ -119,9 +123,9 @@ func writeComparison(out io.Writer, rows []row) {
 			}
 		}
 	}
-	table := [][]string{append([]string{"workload", "target", "per second", "p50"}, mapSlice(columns, func(to string) string { return "× " + to })...)}
+	table := [][]string{append([]string{"workload", "target", "per second", "p50", "CPU"}, mapSlice(columns, func(to string) string { return "× " + to })...)}
 	for _, r := range rows {
-		line := []string{r.Workload, r.Target, formatRate(r.Rate), formatMicros(r.P50)}
+		line := []string{r.Workload, r.Target, formatRate(r.Rate), formatMicros(r.P50), formatMicros(r.CPU)}
 		for _, to := range columns {
 			cell := "-"
 			if i := slices.IndexFunc(r.Versus, func(q ratio) bool { return q.To == to }); i >= 0 {
@@ -132,6 +136,9 @@ func writeComparison(out io.Writer, rows []row) {
 		table = append(table, line)
 	}
 	writeMarkdown(out, table)
+	if failed > 0 {
+		fmt.Fprintf(out, "\n%d requests failed and are not counted; the ratios of those workloads are unreliable.\n", failed)
+	}
 }
 
 // writeMarkdown prints a Markdown table whose first line is the header.

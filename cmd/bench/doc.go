@@ -1,7 +1,13 @@
-// Command bench benchmarks agents that serve Consul's HTTP API and DNS, whether Praetor
-// or Consul itself.
+// Command bench benchmarks agents that serve Consul's HTTP API and DNS, and compares
+// Praetor with its other revisions, with Consul and with etcd. docs/manual/size.md has
+// the results.
 //
 //	go run ./cmd/bench -start                     # start three servers and a client, and run the standard workloads
+//	go run ./cmd/bench -against HEAD              # compare the working tree with the last commit
+//	go run ./cmd/bench -against bare,consul,etcd
+//	go run ./cmd/bench -secure -against open      # the cost of tokens and TLS
+//	go run ./cmd/bench -against HEAD -only kv-put -targets leader -rounds 7
+//	go run ./cmd/bench -against HEAD -only large
 //	go run ./cmd/bench -addr 10.0.0.1:8500 -dns 10.0.0.1:8600
 //	go run ./cmd/bench -addr A:8500,B:8500 -rounds 5 -only kv-get,kv-put
 //	go run ./cmd/bench -start -only waiters -n 50000
@@ -13,10 +19,18 @@
 // # How it measures
 //
 // Most workloads are closed loops: each of -conns connections sends a request, waits
-// for the response and sends the next request. Measurement starts after -warmup. To
-// compare two targets, measure them in the same run. bench alternates between them for
-// -rounds rounds (A B A B) and reports the medians and the ratio to the first target,
-// so that background load affects both targets equally.
+// for the response and sends the next request. Measurement starts after -warmup. Only
+// responses with the expected content count; all others are reported as errors.
+//
+// With -against, bench starts one cluster of each program and keeps all of them running.
+// It measures one target at a time for -rounds rounds, and reverses the order after each
+// round (A B B A), so that background load affects all programs equally. It divides the
+// rates within each round, and reports the median and the range of those ratios. A
+// workload with its own report, such as large, gets a new cluster for each run instead,
+// and its ratios compare times and memory sizes, so lower is better.
+//
+// A binary whose name starts with consul or etcd is started as that program. etcd runs
+// only the key workloads, through its own gRPC client; see the directory etcdload.
 //
 // With -bare, bench also measures a net/http handler and a miekg/dns handler that
 // return constant responses. They show the cost of those libraries alone.

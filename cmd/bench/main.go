@@ -171,7 +171,7 @@ func (b *bench) run(ctx context.Context, o options) error {
 	var programs []program
 	if o.addr == "" {
 		programs, err = findPrograms(ctx, o, dir)
-	} else if b.targets, err = resolveTargets(splitList(o.addr), splitList(o.dns)); err == nil {
+	} else if b.targets, err = resolveTargets(kindPraetor, splitList(o.addr), splitList(o.dns)); err == nil {
 		err = addPIDs(b.targets, splitList(o.pids))
 	}
 	if err != nil {
@@ -294,6 +294,9 @@ func (b *bench) measure(ctx context.Context, chosen []workload) (rows []row, err
 	for _, w := range chosen {
 		progress("%s: %s", w.name, w.description)
 		results, err := b.measureOne(ctx, w)
+		if err == nil && b.cluster != nil {
+			err = checkRoles(b.targets)
+		}
 		if err != nil {
 			return rows, fmt.Errorf("%s: %w", w.name, err)
 		}

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -22,11 +23,12 @@ const (
 
 // A program is one side of a comparison.
 type program struct {
-	name   string // its label in the report
-	kind   kind
-	binary string
-	secure bool // run with tokens, TLS and a gossip key
-	cached bool // add a client agent with dns_config.use_cache
+	name     string // its label in the report
+	kind     kind
+	binary   string
+	etcdLoad string // the load generator, for etcd
+	secure   bool   // run with tokens, TLS and a gossip key
+	cached   bool   // add a client agent with dns_config.use_cache
 }
 
 // installHints says how to get the programs that -against knows by name.
@@ -68,16 +70,16 @@ func findProgram(ctx context.Context, name string, subject program, dir string) 
 	case name == "bare":
 		return program{name: name, kind: kindBare}, nil
 	case name == "open" && !subject.secure:
-		return p, fmt.Errorf("needs -secure, or both clusters would be open")
+		return p, errors.New("needs -secure, or both clusters would be open")
 	case name == "open":
 		return program{name: name, binary: subject.binary}, nil
-	case strings.HasPrefix(p.name, "consul"):
+	case strings.HasPrefix(p.name, "consul"): // a binary's name decides its kind
 		p.kind = kindConsul
 	case strings.HasPrefix(p.name, "etcd"):
 		p.kind = kindEtcd
 	}
 	if p.kind == kindEtcd && p.secure {
-		return p, fmt.Errorf("etcd cannot be measured with -secure")
+		return p, errors.New("etcd cannot be measured with -secure")
 	}
 	var err error
 	if info, statErr := os.Stat(name); statErr == nil && info.Mode().IsRegular() {
@@ -87,6 +89,9 @@ func findProgram(ctx context.Context, name string, subject program, dir string) 
 		p.binary, err = buildRevision(ctx, name, dir)
 	} else if p.binary, err = exec.LookPath(name); err != nil {
 		err = fmt.Errorf("program not found; %s", hint)
+	}
+	if err == nil && p.kind == kindEtcd {
+		p.etcdLoad, err = buildEtcdLoad(ctx, dir)
 	}
 	return p, err
 }

@@ -77,24 +77,32 @@ func newCertificates() (map[string]*pem.Block, error) {
 // createToken creates the workloads' token and makes it every agent's default token, for
 // DNS and for the requests that prepare a workload.
 func (c *cluster) createToken(ctx context.Context) error {
-	put := func(addr, path string, body map[string]any) error {
-		text, _ := json.Marshal(body) // never fails
-		request := withToken(encodeRequest("PUT", path, text), c.managementToken)
-		// The management token exists only some time after the first election.
+	// Retry, because the management token exists only some time after the first election.
+	send := func(addr, method, path string, body map[string]any) error {
+		var text []byte
+		if body != nil {
+			text, _ = json.Marshal(body) // never fails
+		}
+		request := withToken(encodeRequest(method, path, text), c.managementToken)
 		return eventually(ctx, func() error {
 			_, err := sendOnce(addr, request)
 			return err
 		})
 	}
-	if err := put(c.http[0], "/v1/acl/policy", map[string]any{"Name": "bench", "Rules": benchRules}); err != nil {
+	if err := send(c.http[0], "PUT", "/v1/acl/policy", map[string]any{"Name": "bench", "Rules": benchRules}); err != nil {
 		return err
 	}
-	token := map[string]any{"SecretID": c.token, "Policies": []map[string]string{{"Name": "bench"}}}
-	if err := put(c.http[0], "/v1/acl/token", token); err != nil {
+	accessor := randomUUID()
+	token := map[string]any{"AccessorID": accessor, "SecretID": c.token, "Policies": []map[string]string{{"Name": "bench"}}}
+	if err := send(c.http[0], "PUT", "/v1/acl/token", token); err != nil {
 		return err
 	}
 	for _, addr := range c.http {
-		if err := put(addr, "/v1/agent/token/default", map[string]any{"Token": c.token}); err != nil {
+		// Consul caches a failed lookup, so the token must arrive before its first use.
+		if err := send(addr, "GET", "/v1/acl/token/"+accessor+"?stale", nil); err != nil {
+			return err
+		}
+		if err := send(addr, "PUT", "/v1/agent/token/default", map[string]any{"Token": c.token}); err != nil {
 			return err
 		}
 	}

@@ -91,7 +91,7 @@ func tryStart(ctx context.Context, p program) (_ *cluster, err error) {
 	case kindBare:
 		err = c.startBare(ctx)
 	case kindEtcd:
-		err = errors.New("not supported")
+		err = c.startEtcd(ctx)
 	default:
 		err = c.startAgents(ctx)
 	}
@@ -196,7 +196,7 @@ func freeAddr() (string, error) {
 }
 
 // readyTimeout limits how long the cluster may take to start.
-const readyTimeout = 30 * time.Second
+const readyTimeout = time.Minute
 
 // eventually calls check until it succeeds, an agent exits or readyTimeout expires.
 func eventually(ctx context.Context, check func() error) error {
@@ -273,9 +273,9 @@ func (c *cluster) targets() ([]target, error) {
 	if c.program.kind == kindBare {
 		return []target{{kind: kindBare, role: "bare", http: c.http[0], dns: c.dns[0]}}, nil
 	}
-	all, err := resolveTargets(c.http, c.dns)
+	all, err := resolveTargets(c.program.kind, c.http, c.dns)
 	for i := range all {
-		all[i].token = c.token
+		all[i].token, all[i].etcdLoad = c.token, c.program.etcdLoad
 		if c.agents[i].name() == "cached" {
 			all[i].role = "cached"
 		}

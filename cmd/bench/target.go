@@ -22,6 +22,7 @@ type target struct {
 	program  string // "" with -addr
 	baseline bool   // the program under test is compared with it
 	token    string // sent with measured requests, if not empty
+	etcdLoad string // the load generator, for etcd
 }
 
 func (t target) String() string {
@@ -41,7 +42,10 @@ func (t target) cpu() time.Duration {
 }
 
 // queryRole returns the role of the agent at addr.
-func queryRole(addr string) (string, error) {
+func queryRole(k kind, addr string) (string, error) {
+	if k == kindEtcd {
+		return queryEtcdRole(addr)
+	}
 	resp, err := requestOnce(addr, "GET", "/v1/agent/self", nil)
 	if err != nil {
 		return "", err
@@ -62,17 +66,33 @@ func queryRole(addr string) (string, error) {
 	return "follower", nil
 }
 
+// checkRoles returns an error if an election has changed the role of a server, which
+// would put its results in the wrong row.
+func checkRoles(ts []target) error {
+	for _, t := range ts {
+		if t.role != "leader" && t.role != "follower" {
+			continue
+		}
+		if role, err := queryRole(t.kind, t.http); err != nil {
+			return fmt.Errorf("%s: %w", t, err)
+		} else if role != t.role {
+			return fmt.Errorf("%s has become a %s; run again with less background load", t, role)
+		}
+	}
+	return nil
+}
+
 // resolveTargets returns a target for each address in http, named after its role. dns
 // may be shorter than http.
-func resolveTargets(http, dns []string) ([]target, error) {
+func resolveTargets(k kind, http, dns []string) ([]target, error) {
 	count := map[string]int{}
 	var ts []target
 	for i, addr := range http {
-		role, err := queryRole(addr)
+		role, err := queryRole(k, addr)
 		if err != nil {
 			return nil, err
 		}
-		t := target{name: role, role: role, http: addr}
+		t := target{name: role, role: role, kind: k, http: addr}
 		if i < len(dns) {
 			t.dns = dns[i]
 		}

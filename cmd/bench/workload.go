@@ -11,9 +11,10 @@ import (
 type workload struct {
 	name        string
 	description string
-	conns       int  // 0 means -conns
-	bare        bool // also run against the bare handlers
-	dns         bool // uses DNS instead of HTTP
+	conns       int    // 0 means -conns
+	bare        bool   // also run against the bare handlers
+	dns         bool   // uses DNS instead of HTTP
+	etcd        string // the equivalent operation of etcdload, if any
 	run         func(ctx context.Context, b *bench, t target) (*sample, error)
 }
 
@@ -22,23 +23,33 @@ func (w workload) appliesTo(t target) bool {
 	switch {
 	case t.kind == kindBare:
 		return w.bare
+	case t.kind == kindEtcd:
+		return w.etcd != ""
 	case w.dns:
 		return t.dns != ""
 	}
 	return t.role != "cached"
 }
 
+// measure takes one sample of the workload at t.
+func (w workload) measure(ctx context.Context, b *bench, t target) (*sample, error) {
+	if t.kind == kindEtcd {
+		return overEtcd(ctx, b, t, w.etcd)
+	}
+	return w.run(ctx, b, t)
+}
+
 // workloads lists the standard workloads in table order.
 var workloads = []workload{
-	{name: "kv-put", description: "PUT of 64 bytes to one of 1000 keys",
+	{name: "kv-put", description: "PUT of 64 bytes to one of 1000 keys", etcd: "put",
 		run: overHTTP(putRequests(), "true")},
-	{name: "kv-put-1", description: "the same with one writer on one connection", conns: 1,
+	{name: "kv-put-1", description: "the same with one writer on one connection", conns: 1, etcd: "put",
 		run: overHTTP(putRequests(), "true")},
-	{name: "kv-get", description: "GET of a key, default consistency", bare: true,
+	{name: "kv-get", description: "GET of a key, default consistency", bare: true, etcd: "get",
 		run: overHTTP(getRequests(""), keyPrefix)},
-	{name: "kv-get-stale", description: "the same with ?stale", bare: true,
+	{name: "kv-get-stale", description: "the same with ?stale", bare: true, etcd: "get-serializable",
 		run: overHTTP(getRequests("?stale"), keyPrefix)},
-	{name: "kv-get-consistent", description: "the same with ?consistent", bare: true,
+	{name: "kv-get-consistent", description: "the same with ?consistent", bare: true, etcd: "get",
 		run: overHTTP(getRequests("?consistent"), keyPrefix)},
 	{name: "health", description: "GET /v1/health/service of 5 instances", bare: true,
 		run: overHTTP([][]byte{encodeRequest("GET", "/v1/health/service/"+serviceName+"?passing", nil)}, serviceName)},
