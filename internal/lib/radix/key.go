@@ -17,3 +17,14 @@ func KeyPrefix(name string) string {
 	}
 	return name + Separator
 }
+
+// PrefixEnd returns the smallest string that sorts after every string that starts with
+// prefix, or "" if there is none. [Tree.Range] accepts it as an upper bound.
+func PrefixEnd(prefix string) string {
+	for i := len(prefix) - 1; i >= 0; i-- {
+		if prefix[i] < 0xff {
+			return prefix[:i] + string([]byte{prefix[i] + 1})
+		}
+	}
+	return ""
+}

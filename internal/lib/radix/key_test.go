@@ -20,3 +20,11 @@ func TestKeyPrefixMatchesWholeFirstName(t *testing.T) {
 		}
 	}
 }
+
+func TestPrefixEnd(t *testing.T) {
+	for prefix, want := range map[string]string{"": "", "a/": "a0", "a\x7f": "a\x80", "a\xff\xff": "b", "\xff": ""} {
+		if got := PrefixEnd(prefix); got != want {
+			t.Errorf("PrefixEnd(%q) = %q, want %q", prefix, got, want)
+		}
+	}
+}

@@ -13,6 +13,18 @@ func (t Tree[V]) Newest(prefix string, floor uint64, timestampOf func(V) uint64)
 	return t.root.subtree(prefix).newest(floor, timestampOf)
 }
 
+// LastTouched estimates the timestamp of the last transaction that changed a key under
+// prefix, without a search. It ignores the topmost matching node, because a write to a
+// neighboring key also replaces that node.
+func (t Tree[V]) LastTouched(prefix string) (timestamp uint64) {
+	if n := t.root.subtree(prefix); n != nil {
+		for _, c := range n.children {
+			timestamp = max(timestamp, c.node.owner.timestamp)
+		}
+	}
+	return timestamp
+}
+
 // newest returns the latest timestamp among the values under n, or best if none is
 // later. n may be nil.
 func (n *node[V]) newest(best uint64, timestampOf func(V) uint64) uint64 {
