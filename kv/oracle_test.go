@@ -164,6 +164,9 @@ func (q *keyQuery) check(t *testing.T, s *State, n *referenceStore, reaped bool)
 	if !slices.EqualFunc(want, result, equalEntries) || index != wantIndex {
 		t.Fatalf("query %q: index %d, want %d; -want +got:\n%s", q.key, index, wantIndex, cmp.Diff(want, result))
 	}
+	if got := s.PrefixIndex(q.key, nil); q.isPrefix && got != wantIndex {
+		t.Fatalf("PrefixIndex(%q) = %d, want %d", q.key, got, wantIndex)
+	}
 	changed := !slices.EqualFunc(q.result, result, equalEntries)
 	if index < q.index || changed && index == q.index || !changed && !reaped && index != q.index {
 		t.Fatalf("query %q: index %d after %d, result changed: %v", q.key, index, q.index, changed)

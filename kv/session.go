@@ -173,6 +173,9 @@ func collectSessions(t radix.Tree[*Session], prefix string, lastEnded uint64, w 
 // HasSessions reports whether there are any sessions.
 func (s *State) HasSessions() bool { return s.sessions.byID.Len() > 0 }
 
+// NumSessions returns the number of sessions.
+func (s *State) NumSessions() int { return s.sessions.byID.Len() }
+
 // Delay returns the lock-delay of the key, if there is one.
 func (s *State) Delay(key string) (Delay, bool) { return s.sessions.delays.Get(key, nil) }
 

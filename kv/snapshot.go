@@ -106,6 +106,9 @@ func LoadKeys(r io.Reader, index uint64) (*State, error) {
 		return nil, fmt.Errorf("kv: load snapshot: %w", l.err)
 	}
 	s := l.txn.Commit()
+	if index == 0 { // otherwise all entries already have the timestamp of their nodes
+		s.entries.RebuildTimestamps(entryTimestamp)
+	}
 	s.deleted.tombs.RebuildTimestamps(tombstoneTimestamp)
 	s.sessions.endedByNode.tombs.RebuildTimestamps(tombstoneTimestamp)
 	return s, nil

@@ -2,7 +2,6 @@ package kv
 
 import (
 	"hash/fnv"
-	"strings"
 
 	"praetor/internal/lib/radix"
 )
@@ -86,20 +85,10 @@ func (s *State) List(prefix string, w *radix.Waiter) ([]*Entry, uint64) {
 // as in List.
 func (s *State) Keys(prefix, separator string, w *radix.Waiter) ([]string, uint64) {
 	var keys []string
-	var index uint64
-	for key, e := range s.entries.All(prefix, w) {
-		index = max(index, e.ModifyIndex)
-		if separator != "" {
-			if i := strings.Index(key[len(prefix):], separator); i >= 0 {
-				key = key[:len(prefix)+i+len(separator)]
-			}
-			if n := len(keys); n > 0 && keys[n-1] == key {
-				continue // keys in the same directory are adjacent
-			}
-		}
-		keys = append(keys, key)
+	for name := range s.Scan(Listing{Prefix: prefix, Separator: separator}) {
+		keys = append(keys, name)
 	}
-	return keys, s.deleted.newest(prefix, index)
+	return keys, s.PrefixIndex(prefix, w)
 }
 
 // Hash returns a digest of the whole state. Replicas that have applied the same log

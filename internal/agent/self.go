@@ -50,8 +50,7 @@ func (a agentAPI) Metrics() api.Metrics {
 	gauge("consul.server.isLeader", map[bool]float64{true: 1}[st.Leading])
 	gauge("consul.raft.leader.lastContact", float64(a.server.driver.core.LastContact(a.server.driver.Now()).Milliseconds()))
 	kv := a.server.driver.core.View().KV
-	sessions, _ := kv.Sessions(nil)
-	gauge("consul.session_ttl.active", float64(len(sessions)))
+	gauge("consul.session_ttl.active", float64(kv.NumSessions()))
 	gauge("consul.kvs.tombstones", float64(kv.Tombstones()))
 	a.server.driver.metrics.Report(&m)
 	a.server.datacenters.addMetrics(&m)
