@@ -19,7 +19,7 @@ const kvPath = "/v1/kv/"
 // which may be any string and may contain slashes and dots.
 func (a *API) kvRoutes() []route {
 	return []route{{path: kvPath, audience: anyone, methods: []method{
-		{"GET", "changes keys raw recurse separator", keyRead, a.kvGet},
+		{"GET", "after changes keys limit raw recurse separator", keyRead, a.kvGet},
 		{"PUT", "acquire cas flags release", keyWrite, a.kvPut},
 		{"DELETE", "recurse cas", keyDelete, a.kvDelete},
 	}}}
@@ -29,7 +29,7 @@ func (a *API) kvRoutes() []route {
 // redirects to the cleaned path. (Consul always redirects such paths.)
 func (a *API) kvGet(c *call) (any, error) {
 	value, err := a.kvRead(c)
-	if value == (notFound{}) && hasDoubleSlash(c.r) {
+	if value == (notFound{}) && hasDoubleSlash(c.r) && c.params.text("after") == "" {
 		location := url.URL{Path: c.r.URL.Path, RawQuery: c.r.URL.RawQuery}
 		for strings.Contains(location.Path, "//") {
 			location.Path = strings.ReplaceAll(location.Path, "//", "/")
@@ -44,28 +44,14 @@ func (a *API) kvGet(c *call) (any, error) {
 // with ?changes it reads the changes under the prefix.
 func (a *API) kvRead(c *call) (any, error) {
 	key := c.pathArg
+	if err := checkPaging(c.params, key); err != nil {
+		return nil, err
+	}
 	switch {
 	case c.params.flag("changes"):
 		return a.kvChanges(c)
-	case c.params.flag("keys"):
-		separator := c.params.text("separator")
-		return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
-			keys, index := v.KV.Keys(key, separator, w)
-			keys = filterByACL(c, keys, func(name string) bool { return c.canReadListed(v, name, key, separator) })
-			if len(keys) == 0 && key != "" { // listing all keys never returns 404
-				return notFound{}, index
-			}
-			return orEmpty(keys), index
-		})
-	case c.params.flag("recurse"):
-		return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
-			list, index := v.KV.List(key, w)
-			list = filterByACL(c, list, c.canReadEntry)
-			if len(list) == 0 {
-				return notFound{}, index
-			}
-			return list, index
-		})
+	case c.params.flag("keys"), c.params.flag("recurse"):
+		return a.kvList(c)
 	}
 	if err := checkKey(key); err != nil {
 		return nil, err
@@ -83,20 +69,6 @@ func (a *API) kvRead(c *call) (any, error) {
 }
 
 func (c *call) canReadEntry(e *kv.Entry) bool { return c.canReadKey(e.Key) }
-
-// canReadListed reports whether the caller may see a name in a ?keys response. A folder
-// (a name that ends in the separator) is visible if any key in it is.
-func (c *call) canReadListed(v *state.View, name, prefix, separator string) bool {
-	if separator == "" || !strings.HasSuffix(name[len(prefix):], separator) {
-		return c.canReadKey(name)
-	}
-	for _, e := range v.KV.Txn().All(name) {
-		if c.canReadEntry(e) {
-			return true
-		}
-	}
-	return false
-}
 
 // kvPut writes a key and returns true. It returns false if the ?cas check fails, if
 // ?acquire does not get the lock, or if the session in ?release does not hold the lock.

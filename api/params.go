@@ -31,10 +31,10 @@ const (
 	defaultOnly           // "default" or empty; no other value is supported
 )
 
-// knownParams lists all query parameters of Consul's API, plus Praetor's ?changes. As
-// in Consul, other parameters are ignored, unless they look like misspellings.
+// knownParams lists all query parameters of Consul's API, plus Praetor's own. As in
+// Consul, other parameters are ignored, unless they look like misspellings.
 var knownParams = map[string]paramType{
-	"acquire": text, "address": text, "cas": number, "changes": flag, "cluster": text, "connect": flag, "enable": boolean, "filter": text, "flags": number,
+	"acquire": text, "address": text, "after": text, "cas": number, "changes": flag, "cluster": text, "connect": flag, "enable": boolean, "filter": text, "flags": number,
 	"format": text, "global": flag, "hash": text, "id": text, "keys": flag, "limit": number, "local-only": flag,
 	"logjson": flag, "loglevel": text,
 	"merge-central-config": flag, "name": text, "near": text, "node": text,

@@ -143,7 +143,7 @@ func render(w *httptest.ResponseRecorder) string {
 	for _, name := range []string{
 		"Allow", "Connection", "Content-Type", "Content-Security-Policy", "X-Cache",
 		"X-Consul-Index", "X-Consul-Knownleader", "X-Consul-Lastcontact", "X-Consul-Effective-Consistency",
-		"X-Consul-Contenthash", "X-Consul-Reason", "Location", "Warning",
+		"X-Consul-Contenthash", "X-Consul-Reason", "Location", "Warning", "X-Praetor-More",
 	} {
 		value := w.Header().Get(name)
 		switch {

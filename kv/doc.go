@@ -43,7 +43,8 @@
 //
 // A client that has a copy of a prefix as of some index can request the Changes since
 // that index. Unchanged keys are not visited, because the trees record when each branch
-// was last written.
+// was last written. PrefixIndex uses the same timestamps, and Scan seeks past folders, so
+// a page of keys or a list of folders costs no more in a large store than in a small one.
 //
 // Deleting a large number of keys is cheap: the store retains the deleted subtree
 // instead of creating a tombstone for each key (see prefix_tombstone.go). Reads cannot

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 
 	"praetor/kv"
@@ -15,44 +16,87 @@ type KV struct{ c *Client }
 
 // Get returns the entry of a key, or nil if the key does not exist.
 func (k KV) Get(ctx context.Context, key string, o QueryOptions) (*kv.Entry, QueryMeta, error) {
-	list, meta, err := k.read(ctx, key, o.values())
-	if err != nil || len(list) == 0 {
-		return nil, meta, err
+	var list []kv.Entry
+	h, err := k.c.get(ctx, "/v1/kv/"+key, o.values(), &list)
+	if IsNotFound(err) {
+		err = nil
 	}
-	return &list[0], meta, nil
+	if err != nil || len(list) == 0 {
+		return nil, parseQueryMeta(h), err
+	}
+	return &list[0], parseQueryMeta(h), nil
 }
 
 // List returns the entries whose keys begin with prefix, sorted by key.
 func (k KV) List(ctx context.Context, prefix string, o QueryOptions) ([]kv.Entry, QueryMeta, error) {
-	v := o.values()
-	v.Set("recurse", "")
-	return k.read(ctx, prefix, v)
-}
-
-func (k KV) read(ctx context.Context, key string, v url.Values) ([]kv.Entry, QueryMeta, error) {
-	var list []kv.Entry
-	h, err := k.c.get(ctx, "/v1/kv/"+key, v, &list)
-	if IsNotFound(err) {
-		err = nil
-	}
-	return list, parseQueryMeta(h), err
+	page, meta, err := k.ListPage(ctx, prefix, PageOptions{}, o)
+	return page.Items, meta, err
 }
 
 // Keys returns the sorted keys that start with prefix. If separator is not empty, each
 // key is truncated after the first separator that follows the prefix, and duplicates
 // are removed.
 func (k KV) Keys(ctx context.Context, prefix, separator string, o QueryOptions) ([]string, QueryMeta, error) {
+	page, meta, err := k.KeysPage(ctx, prefix, separator, PageOptions{}, o)
+	return page.Items, meta, err
+}
+
+// PageOptions selects part of a listing. The zero value selects all of it.
+type PageOptions struct {
+	After string // start after this name, usually Page.Next; it must begin with the prefix
+	Limit int    // maximum number of items; 0 means no limit
+}
+
+// A Page is part of a listing. Each page is read from one state of the store, but
+// successive pages may be read from different states.
+type Page[T any] struct {
+	Items []T
+	Next  string // PageOptions.After for the next page; "" if this page is the last
+}
+
+// ListPage is like List, but returns one page of the entries.
+func (k KV) ListPage(ctx context.Context, prefix string, p PageOptions, o QueryOptions) (Page[kv.Entry], QueryMeta, error) {
+	v := o.values()
+	v.Set("recurse", "")
+	return readPage(ctx, k.c, prefix, v, p, func(e kv.Entry) string { return e.Key })
+}
+
+// KeysPage is like Keys, but returns one page of the names.
+func (k KV) KeysPage(ctx context.Context, prefix, separator string, p PageOptions, o QueryOptions) (Page[string], QueryMeta, error) {
 	v := o.values()
 	v.Set("keys", "")
 	if separator != "" {
 		v.Set("separator", separator)
 	}
-	var list []string
-	h, err := k.c.get(ctx, "/v1/kv/"+prefix, v, &list)
-	if IsNotFound(err) {
-		err = nil
+	return readPage(ctx, k.c, prefix, v, p, func(name string) string { return name })
+}
+
+// readPage requests a page of the listing that v describes. A server that does not
+// support paging sends the whole listing, so readPage then selects the page itself.
+func readPage[T any](ctx context.Context, c *Client, prefix string, v url.Values, p PageOptions, nameOf func(T) string) (Page[T], QueryMeta, error) {
+	if p.Limit < 0 {
+		return Page[T]{}, QueryMeta{}, fmt.Errorf("list keys under %q: the limit is %d, but must not be negative", prefix, p.Limit)
 	}
-	return list, parseQueryMeta(h), err
+	if p.Limit > 0 {
+		v.Set("limit", strconv.Itoa(p.Limit))
+	}
+	if p.After != "" {
+		v.Set("after", p.After)
+	}
+	var page Page[T]
+	h, err := c.get(ctx, "/v1/kv/"+prefix, v, &page.Items)
+	if err != nil && !IsNotFound(err) {
+		return Page[T]{}, parseQueryMeta(h), err
+	}
+	more := h.Get("X-Praetor-More") == "true"
+	page.Items = slices.DeleteFunc(page.Items, func(item T) bool { return nameOf(item) <= p.After })
+	if p.Limit > 0 && len(page.Items) > p.Limit {
+		page.Items, more = page.Items[:p.Limit], true
+	}
+	if more && len(page.Items) > 0 {
+		page.Next = nameOf(page.Items[len(page.Items)-1])
+	}
+	return page, parseQueryMeta(h), nil
 }
 
 // Changes lists the changes under a prefix since a given index.

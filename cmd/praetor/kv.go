@@ -32,7 +32,14 @@ list every key name in full.
     redis/config/memory:512
 
     $ praetor kv get -keys
-    redis/`,
+    redis/
+
+With -limit, prints at most that many keys. If more follow, standard error
+shows the -after option that continues the listing.
+
+    $ praetor kv get -recurse -limit=1 redis/
+    redis/config/connections:5
+    More keys follow; continue with -after="redis/config/connections"`,
 	options: func(fs *flag.FlagSet) action {
 		var o kvGetOptions
 		fs.BoolVar(&o.recurse, "recurse", false, "print all keys under the prefix, with their values")
@@ -40,8 +47,17 @@ list every key name in full.
 		fs.StringVar(&o.separator, "separator", "/", "with -keys, truncate names after the next separator;\n\"\" lists full names")
 		fs.BoolVar(&o.detailed, "detailed", false, "show indexes, flags and the session that holds the lock")
 		fs.BoolVar(&o.base64, "base64", false, "show values in base64")
+		fs.IntVar(&o.page.Limit, "limit", 0, "with -keys or -recurse, print at most this `number` of keys")
+		fs.StringVar(&o.page.After, "after", "", "with -keys or -recurse, start after the `key` with this full name")
 		stale := staleFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
+			switch hasLimit := isFlagSet(fs, "limit"); {
+			case (hasLimit || isFlagSet(fs, "after")) && !o.keys && !o.recurse:
+				return usageError("-limit and -after require -keys or -recurse")
+			case hasLimit && o.page.Limit < 1:
+				return usageError("-limit must be at least 1")
+			}
+			o.page.After = strings.TrimPrefix(o.page.After, "/") // like the key
 			o.queryOptions = readOptions(*stale)
 			if o.recurse && !isFlagSet(fs, "separator") {
 				o.separator = ""
@@ -54,6 +70,7 @@ list every key name in full.
 type kvGetOptions struct {
 	recurse, keys, detailed, base64 bool
 	separator                       string
+	page                            client.PageOptions
 	queryOptions                    client.QueryOptions
 }
 
@@ -64,14 +81,15 @@ func kvGet(ctx context.Context, c *invocation, o kvGetOptions) error {
 	}
 	switch {
 	case o.keys:
-		names, _, err := c.client.KV.Keys(ctx, key, o.separator, o.queryOptions)
-		for _, name := range names {
+		page, _, err := c.client.KV.KeysPage(ctx, key, o.separator, o.page, o.queryOptions)
+		for _, name := range page.Items {
 			fmt.Fprintln(c.stdout, name)
 		}
+		printNextPage(c, page.Next)
 		return err
 	case o.recurse:
-		list, _, err := c.client.KV.List(ctx, key, o.queryOptions)
-		for i, e := range list {
+		page, _, err := c.client.KV.ListPage(ctx, key, o.page, o.queryOptions)
+		for i, e := range page.Items {
 			switch {
 			case !o.detailed:
 				fmt.Fprintf(c.stdout, "%s:%s\n", e.Key, o.value(e))
@@ -81,6 +99,7 @@ func kvGet(ctx context.Context, c *invocation, o kvGetOptions) error {
 			}
 			o.printDetails(c, e)
 		}
+		printNextPage(c, page.Next)
 		return err
 	}
 	e, _, err := c.client.KV.Get(ctx, key, o.queryOptions)
@@ -95,6 +114,13 @@ func kvGet(ctx context.Context, c *invocation, o kvGetOptions) error {
 		fmt.Fprintln(c.stdout, o.value(*e))
 	}
 	return nil
+}
+
+// printNextPage tells the user how to continue a listing, if it has another page.
+func printNextPage(c *invocation, after string) {
+	if after != "" {
+		fmt.Fprintf(c.stderr, "More keys follow; continue with -after=%q\n", after)
+	}
 }
 
 // keyArgument returns the key from a command's positional arguments. Like Consul, it

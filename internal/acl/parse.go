@@ -34,6 +34,7 @@ func Parse(from, text string) (*Ruleset, error) {
 		column := utf8.RuneCountInString(before[strings.LastIndexByte(before, '\n')+1:]) + 1
 		return nil, fmt.Errorf("Failed to parse ACL rules: line %d, column %d: %w", strings.Count(before, "\n")+1, column, err)
 	}
+	s.keyBounds = keyBounds(s.rules)
 	return s, err
 }
 

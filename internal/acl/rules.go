@@ -104,7 +104,8 @@ type Ruleset struct {
 
 	rules         []*Rule // in source order
 	byLabel       map[Label]*Rule
-	prefixLengths []int // sorted, without duplicates
+	prefixLengths []int    // sorted, without duplicates
+	keyBounds     []string // see keyBounds
 }
 
 // add adds a rule during parsing.
