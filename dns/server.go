@@ -16,6 +16,7 @@ import (
 
 	"praetor/internal/lib/metric"
 	"praetor/internal/lib/network"
+	"praetor/internal/lib/stack"
 )
 
 // Limits caps the work that a Server takes on. Queries over the limits are rejected
@@ -210,6 +211,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 
 // serveUDP handles one packet. Each call runs in its own goroutine.
 func (s *Server) serveUDP(w dns.ResponseWriter, q *dns.Msg) {
+	stack.Reserve() // each datagram has a new goroutine
 	from := addrOf(w.RemoteAddr())
 	reply := s.handleQuery(q, UDP, from)
 	if reply == nil {

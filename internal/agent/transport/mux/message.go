@@ -3,11 +3,13 @@ package mux
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/binary"
 	"fmt"
 	"io"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"praetor/internal/lib/wire"
 )
@@ -89,13 +91,13 @@ func appendRequest(b []byte, req *http.Request) []byte {
 
 // decodeRequest is the inverse of appendRequest, except that it does not parse
 // the URL. The request's body is the rest of b and shares its memory.
-func decodeRequest(b []byte) (*http.Request, error) {
+func decodeRequest(ctx context.Context, b []byte) (*http.Request, error) {
 	r := wire.NewReader(b)
-	req := &http.Request{
-		Method: r.String(maxRequestHead), RequestURI: r.String(maxRequestHead), Host: r.String(maxRequestHead),
+	var head headText
+	req := (&http.Request{
+		Method: head.read(r), RequestURI: head.read(r), Host: head.read(r), Header: head.readHeaders(r),
 		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
-	}
-	req.Header = readHeaders(r)
+	}).WithContext(ctx)
 	body := r.Next(r.Len())
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("mux: decode request: %w", err)
@@ -129,7 +131,8 @@ func decodeResponse(b []byte, req *http.Request) (*http.Response, error) {
 	if status < 100 || status > 999 {
 		r.Fail(fmt.Errorf("%w: status %d", wire.ErrValue, status))
 	}
-	h := readHeaders(r)
+	var head headText
+	h := head.readHeaders(r)
 	body := r.Next(r.Len())
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("mux: decode response: %w", err)
@@ -156,7 +159,23 @@ func appendHeaders(b []byte, h http.Header) []byte {
 	return b
 }
 
-func readHeaders(r *wire.Reader) http.Header {
+// headText holds the strings of one message, so that they share an allocation.
+type headText struct{ strings.Builder }
+
+// typicalHeadSize is the number of bytes that a headText allocates first.
+const typicalHeadSize = 256
+
+// read reads one string.
+func (t *headText) read(r *wire.Reader) string {
+	start := t.Len()
+	if start == 0 {
+		t.Grow(min(r.Len(), typicalHeadSize))
+	}
+	t.Write(r.Bytes(maxRequestHead))
+	return t.String()[start:]
+}
+
+func (t *headText) readHeaders(r *wire.Reader) http.Header {
 	// Each header takes at least 2 bytes: the lengths of its name and value.
 	n := r.Count(2)
 	if n > maxHeaderCount {
@@ -166,8 +185,8 @@ func readHeaders(r *wire.Reader) http.Header {
 	h := make(http.Header, n)
 	values := make([]string, n) // one allocation for all values
 	for i := range n {
-		name := r.String(maxRequestHead)
-		values[i] = r.String(maxRequestHead)
+		name := t.read(r)
+		values[i] = t.read(r)
 		if h[name] == nil {
 			h[name] = values[i : i+1 : i+1]
 		} else {

@@ -40,7 +40,7 @@ func TestFits(t *testing.T) {
 		}
 		if head := appendRequest(nil, req); test.want && len(head) > maxRequestHead {
 			t.Errorf("%s: Fits() = true, but the head is %d bytes", test.name, len(head))
-		} else if _, err := decodeRequest(head); test.want && err != nil {
+		} else if _, err := decodeRequest(t.Context(), head); test.want && err != nil {
 			t.Errorf("%s: %v", test.name, err)
 		}
 	}
@@ -51,7 +51,7 @@ func FuzzDecodeRequest(f *testing.F) {
 	req.Header = http.Header{"X-Consul-Token": {"t"}, "Accept": {"a", "b"}}
 	f.Add(append(appendRequest(nil, req), "body"...))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		req, err := decodeRequest(b)
+		req, err := decodeRequest(t.Context(), b)
 		if err != nil {
 			return
 		}

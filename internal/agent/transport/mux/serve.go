@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"praetor/internal/lib/stack"
 	"praetor/internal/lib/wire"
 )
 
@@ -76,7 +77,7 @@ func (s *serverConn) receive(conn net.Conn, r *bufio.Reader) error {
 			s.send(endFrame(beginFrame(nil, 0)))
 			continue
 		}
-		req, err := decodeRequest(rest)
+		req, err := decodeRequest(s.ctx, rest)
 		if err != nil {
 			return err
 		}
@@ -85,7 +86,10 @@ func (s *serverConn) receive(conn net.Conn, r *bufio.Reader) error {
 			s.handle(id, req, http.HandlerFunc(rejectBusy))
 			continue
 		}
-		s.running.Go(func() { s.handle(id, req.WithContext(s.ctx), s.handler) })
+		s.running.Go(func() {
+			stack.Reserve()
+			s.handle(id, req, s.handler)
+		})
 	}
 }
 
