@@ -175,18 +175,20 @@ func (g *Guard) identify(ctx context.Context, secret, datacenter string, w *radi
 		return g.resolveRemote(ctx, secret)
 	}
 	age := g.stateAge()
-	unknown := g.Store.View().ACL.TokenBySecret(secret, nil) == nil // the token may have just been created
+	s := g.Store.View().ACL
+	id, err := s.Resolve(secret, datacenter, g.Now(), w)
+	unknown := err != nil && s.TokenBySecret(secret, nil) == nil // the token may have just been created
 	// Catch up if the state is older than the TTL, or if the token is unknown and this
 	// datacenter stores global tokens.
 	if (age > g.CachePolicy.TTL || unknown && (g.ReplicateTokens || !g.IsSecondary())) && g.tryCatchUp(ctx) {
 		age = 0
 		_ = g.SetUp(ctx) // Run reports its errors
+		s = g.Store.View().ACL
+		id, err = s.Resolve(secret, datacenter, g.Now(), w)
 	}
 	if age == acl.UnknownAge {
 		return acl.Identity{}, 0, errNotCaughtUp
 	}
-	s := g.Store.View().ACL
-	id, err := s.Resolve(secret, datacenter, g.Now(), w)
 	if g.IsSecondary() {
 		switch replicated := g.ReplicateTokens && s.Copy.Tokens; {
 		case !replicated && (err != nil || !id.Token.Local):

@@ -200,11 +200,14 @@ func (g *Guard) InternalHandler(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var result any
 		var err error
-		switch r.URL.Path {
-		case pathResolve:
+		switch path := r.URL.Path; {
+		case path == pathResolve:
 			result, err = g.serveResolve(r)
-		case pathExport:
+		case path == pathExport:
 			result, err = g.serveExport(r)
+		case strings.HasPrefix(path, "/v1/"): // the HTTP API takes the token from the request
+			h.ServeHTTP(w, r)
+			return
 		default:
 			h.ServeHTTP(w, r.WithContext(CredentialOf(r).NewContext(r.Context())))
 			return
