@@ -19,7 +19,7 @@ func bufferBody(req *http.Request) (*http.Request, error) {
 	if _, err := io.ReadFull(req.Body, b); err != nil {
 		return nil, bodyReadError{err}
 	}
-	req = req.Clone(req.Context())
+	req = req.WithContext(req.Context())
 	req.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(b)), nil }
 	return req, nil
 }

@@ -12,6 +12,7 @@
 //	servers.SetMembers(pool.Members())    // servers are discovered by gossip
 //	http.Handle("/", servers.Proxy())
 //
+// proxy.go relays those requests and their responses.
 // forward.go drives package forward, which selects a server and never resends a
 // write that may have been applied. leader.go helps it find the servers that
 // have a leader. rpc_client.go sends the agent's internal requests, for its

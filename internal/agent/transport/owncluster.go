@@ -77,10 +77,8 @@ const (
 	headerEpoch   = "X-Praetor-Epoch"
 )
 
-// setCluster sets both headers, replacing any values from the previous hop.
+// setCluster sets the headers for the nonzero fields of id.
 func setCluster(h http.Header, id roster.Identity) {
-	delete(h, headerCluster)
-	delete(h, headerEpoch)
 	if id.Cluster != 0 {
 		h[headerCluster] = []string{strconv.FormatUint(uint64(id.Cluster), 16)}
 	}

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -147,5 +148,6 @@ func isShort(req *http.Request) bool {
 // isBlockingQuery reports whether req is a blocking query, which carries the index that
 // the client has already seen.
 func isBlockingQuery(req *http.Request) bool {
-	return req.URL.RawQuery != "" && req.URL.Query().Has("index")
+	query := req.URL.RawQuery // parsed only if it may contain the name, perhaps escaped
+	return (strings.Contains(query, "index") || strings.Contains(query, "%")) && req.URL.Query().Has("index")
 }

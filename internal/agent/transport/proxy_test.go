@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"praetor/internal/agent/transport/mux"
 	"praetor/internal/roster"
 	"praetor/swim"
 )
@@ -92,5 +93,56 @@ func TestMalformedQueryReachesServer(t *testing.T) {
 		if q := <-got; q != query {
 			t.Errorf("query %q arrived as %q", query, q)
 		}
+	}
+}
+
+func TestProxyOmitsHopByHopHeaders(t *testing.T) {
+	got := make(chan *http.Request, 1)
+	s := startProxy(t, t.Context(), func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		got <- r
+		w.Header().Set("Connection", "keep-alive")
+		w.Header()["Warning"] = []string{"a", "b"}
+	})
+	for _, size := range []int{0, 1, mux.MaxBody + 1} {
+		req, _ := http.NewRequest("PUT", s.URL+"/v1/kv/a", strings.NewReader(strings.Repeat("x", size)))
+		req.Header = http.Header{
+			"Connection": {"close, x-private"}, "X-Private": {"1"}, "Keep-Alive": {"1"},
+			"X-Forwarded-For": {"192.0.2.1"}, headerNoHold: {"1"}, "X-Consul-Token": {"secret"},
+		}
+		resp, err := http.DefaultClient.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp.Body.Close()
+		r := <-got
+		for name := range req.Header {
+			if arrived := r.Header[name] != nil; arrived != (name == "X-Consul-Token") {
+				t.Errorf("%d bytes: header %s arrived: %v", size, name, arrived)
+			}
+		}
+		if r.Close || r.ContentLength != int64(size) {
+			t.Errorf("%d bytes: the server got Close %v and length %d", size, r.Close, r.ContentLength)
+		}
+		if len(resp.Header["Warning"]) != 2 || resp.Header.Get("Connection") == "keep-alive" {
+			t.Errorf("%d bytes: response headers %v", size, resp.Header)
+		}
+	}
+}
+
+// A response that breaks off must not look complete to the client.
+func TestProxyAbortsTruncatedResponse(t *testing.T) {
+	s := startProxy(t, t.Context(), func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, "half")
+		_ = http.NewResponseController(w).Flush()
+		panic(http.ErrAbortHandler)
+	})
+	resp, err := http.Get(s.URL + "/v1/snapshot")
+	if err == nil {
+		defer resp.Body.Close()
+		_, err = io.ReadAll(resp.Body)
+	}
+	if err == nil {
+		t.Error("the response looks complete")
 	}
 }

@@ -40,7 +40,12 @@ func (s *Servers) fetch(ctx context.Context, method, path string, body []byte) (
 		return nil, err
 	}
 	defer resp.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse))
+	var b []byte
+	if n := resp.ContentLength; n >= 0 && n <= maxResponse {
+		b, err = wire.ReadIncremental(resp.Body, nil, int(n))
+	} else {
+		b, err = io.ReadAll(io.LimitReader(resp.Body, maxResponse))
+	}
 	if err != nil {
 		return nil, fmt.Errorf("read response from %s: %w", path, err)
 	}

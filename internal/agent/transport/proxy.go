@@ -1,0 +1,124 @@
+package transport
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httputil"
+	"strings"
+	"sync"
+
+	"praetor/internal/agent/transport/mux"
+	"praetor/internal/lib/early"
+	"praetor/internal/state"
+)
+
+// proxy returns a handler that forwards user requests through t and streams the
+// responses back. Only an upload, whose body and response may be in flight at the same
+// time, needs httputil.ReverseProxy. For a short read, that would cost a sixth of a
+// client agent's CPU time.
+func (s *sender) proxy(t http.RoundTripper) http.Handler {
+	uploads := &httputil.ReverseProxy{
+		Transport: t,
+		Rewrite: func(p *httputil.ProxyRequest) {
+			p.Out.URL.Scheme, p.Out.URL.Host = "http", "server"
+			p.Out.URL.RawQuery = p.In.URL.RawQuery // unchanged, so that the server can reject an invalid query
+		},
+		ErrorHandler: writeProxyError,
+		ErrorLog:     slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ContentLength < 0 || r.ContentLength > mux.MaxBody {
+			uploads.ServeHTTP(w, r)
+			return
+		}
+		if r.ContentLength == 0 && r.Body != http.NoBody { // an HTTP/2 request always has a Body
+			r = r.WithContext(r.Context())
+			r.Body = http.NoBody
+		}
+		resp, err := t.RoundTrip(r)
+		if err != nil {
+			writeProxyError(w, r, err)
+			return
+		}
+		defer resp.Body.Close()
+		// The client must not mistake a partial response for a complete one. Only an
+		// http.Server is sure to recover from the panic.
+		if err := writeResponse(w, resp); err != nil && r.Context().Value(http.ServerContextKey) != nil {
+			panic(http.ErrAbortHandler)
+		}
+	})
+}
+
+// writeResponse passes on a server's response.
+func writeResponse(w http.ResponseWriter, resp *http.Response) error {
+	delete(resp.Header, "Connection") // the only hop-by-hop header that servers set
+	h := w.Header()
+	for name, values := range resp.Header {
+		if own := h[name]; own != nil {
+			values = append(own[:len(own):len(own)], values...)
+		}
+		h[name] = values
+	}
+	w.WriteHeader(resp.StatusCode)
+	buf := copyBuffers.Get().(*[copySize]byte)
+	defer copyBuffers.Put(buf)
+	// Hide the ReadFrom method of w, which sends the headers in a separate packet.
+	_, err := io.CopyBuffer(struct{ io.Writer }{w}, resp.Body, buf[:])
+	return err
+}
+
+const copySize = 32 << 10
+
+var copyBuffers = sync.Pool{New: func() any { return new([copySize]byte) }}
+
+// forwardedHeader returns a copy of the headers of r that the next hop should see. It
+// omits hop-by-hop headers (RFC 9110, section 7.6.1) and a client's claims about its
+// address.
+func forwardedHeader(r *http.Request) http.Header {
+	h := make(http.Header, len(r.Header))
+	for name, values := range r.Header {
+		switch name {
+		case "Connection", "Keep-Alive", "Proxy-Authenticate", "Proxy-Authorization", "Proxy-Connection",
+			"Te", "Trailer", "Transfer-Encoding", "Upgrade",
+			"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto":
+		case headerCluster, headerEpoch, headerNoHold, headerNeedsACL: // each hop sets its own
+		default:
+			h[name] = values
+		}
+	}
+	for _, names := range r.Header["Connection"] {
+		for name := range strings.SplitSeq(names, ",") {
+			// A client must not be able to remove the headers that agents add.
+			if name = http.CanonicalHeaderKey(strings.TrimSpace(name)); !strings.HasPrefix(name, "X-Praetor-") {
+				delete(h, name)
+			}
+		}
+	}
+	if !r.ProtoAtLeast(1, 1) {
+		h.Set("Via", "1.0 praetor") // tells the server that this client needs a Content-Length
+	}
+	return h
+}
+
+// writeProxyError responds to a request that could not be forwarded. It responds even
+// if the request's context is done, because that does not prove that the client is
+// gone: all request contexts are also canceled when the agent stops. Without an
+// explicit response, the client would get status 200.
+func writeProxyError(w http.ResponseWriter, req *http.Request, err error) {
+	var readErr bodyReadError
+	if errors.As(err, &readErr) {
+		early.Error(w, fmt.Sprintf("Failed to read the request's body: %v", readErr), http.StatusBadRequest)
+		return
+	}
+	status := http.StatusInternalServerError
+	switch {
+	case errors.Is(err, state.ErrBusy):
+		status = http.StatusTooManyRequests
+	case req.Context().Err() != nil:
+		err = fmt.Errorf("The agent is stopping, try another agent: %w", err)
+	}
+	early.Error(w, err.Error(), status)
+}
