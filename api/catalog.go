@@ -87,9 +87,10 @@ func (a *API) catalogNodes(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	meta := c.params.nodeMeta()
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
-		nodes, index := v.Catalog.Nodes(w)
-		nodes = filterSlice(filterByACL(c, nodes, c.caller.MayReadNode), func(n *catalog.Node) bool { return c.params.matchesMeta(n) && matches(n) })
+		nodes, index := v.Catalog.NodesWithMeta(ifAllVisible(c, meta, acl.AllNodes), w)
+		nodes = filterSlice(filterByACL(c, nodes, c.caller.MayReadNode), func(n *catalog.Node) bool { return n.HasMeta(meta) && matches(n) })
 		nodes = sortNear(c, v, nodes, func(n *catalog.Node) string { return n.Node })
 		return mapSlice(nodes, toAPINode), index
 	})
@@ -103,10 +104,11 @@ func (a *API) catalogServices(c *call) (any, error) {
 		return nil, err
 	}
 	if c.params.has("filter") || c.params.has("node-meta") {
+		meta := c.params.nodeMeta()
 		return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
-			list, index := v.Catalog.AllInstances(w)
+			list, index := v.Catalog.InstancesWithMeta(ifAllVisible(c, meta, acl.AllNodes, acl.AllServices), w)
 			list = filterByACL(c, list, c.caller.MayReadInstance) // a filter can select on node fields
-			return tagsByName(filterSlice(list, func(i catalog.Instance) bool { return c.params.matchesMeta(i.Node) && matches(toCatalogService(i)) })), index
+			return tagsByName(filterSlice(list, func(i catalog.Instance) bool { return i.Node.HasMeta(meta) && matches(toCatalogService(i)) })), index
 		})
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
@@ -143,8 +145,8 @@ func (a *API) catalogService(c *call) (any, error) {
 		return nil, err
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
-		list, index := v.Catalog.Instances(c.pathArg, w)
-		list = sortNear(c, v, filterSlice(filterByACL(c, list, c.caller.MayReadInstance), c.params.matchesInstance), instanceNode)
+		list, index := c.selectInstances(v, w, catalog.AnyHealth)
+		list = sortNear(c, v, list, instanceNode)
 		return filterSlice(mapSlice(list, toCatalogService), matches), index
 	})
 }
@@ -202,36 +204,38 @@ func (a *API) readNode(c *call, build func(*Node, []Service) any) (any, error) {
 	})
 }
 
-// matchesInstance reports whether an instance has every ?tag (ignoring case) and its
-// node has every ?node-meta. An empty tag, which may come from an unset variable,
-// matches no instance.
-func (q query) matchesInstance(i catalog.Instance) bool {
-	for _, want := range q.values["tag"] {
-		if !containsFold(i.Service.Tags, want) {
-			return false
-		}
+// selectInstances returns the instances of the service named in the path that the caller
+// may read and that match health, ?tag and ?node-meta. An empty tag, which may come from
+// an unset variable, matches only instances that have an empty tag.
+func (c *call) selectInstances(v *state.View, w *radix.Waiter, health catalog.Health) ([]catalog.Instance, uint64) {
+	f := catalog.Filter{Health: health, Tags: c.params.values["tag"], NodeMeta: c.params.nodeMeta()}
+	list, index := v.Catalog.Select(c.pathArg, ifAllVisible(c, f, acl.AllNodes, acl.Service.Read(c.pathArg)), w)
+	if c.caller != nil {
+		list = slices.DeleteFunc(list, func(i catalog.Instance) bool {
+			return !c.recordFiltered(c.caller.MayReadInstance(i)) || !f.Matches(i)
+		})
 	}
-	return q.matchesMeta(i.Node)
+	return list, index
 }
 
-// matchesMeta reports whether a node has every ?node-meta=key:value.
-func (q query) matchesMeta(n *catalog.Node) bool {
-	for _, pair := range q.values["node-meta"] {
-		key, want, _ := strings.Cut(pair, ":")
-		if got, ok := n.Meta[key]; !ok || got != want {
-			return false
-		}
+// ifAllVisible returns filter if the catalog may apply it before the ACLs, and otherwise
+// the zero filter. headerFiltered must not reveal whether a filter matches a hidden
+// element (see filterByACL). The order is therefore free only if the caller has the
+// permissions to see everything, or never gets the header.
+func ifAllVisible[F any](c *call, filter F, permissions ...acl.Request) (none F) {
+	if c.caller != nil && !c.caller.IsAnonymous() && slices.ContainsFunc(permissions, func(q acl.Request) bool { return !c.caller.May(q) }) {
+		return none
 	}
-	return true
+	return filter
+}
+
+// nodeMeta returns the entries of ?node-meta=key:value.
+func (q query) nodeMeta() (entries []catalog.MetaEntry) {
+	for _, pair := range q.values["node-meta"] {
+		key, value, _ := strings.Cut(pair, ":")
+		entries = append(entries, catalog.MetaEntry{Key: key, Value: value})
+	}
+	return entries
 }
 
 func instanceNode(i catalog.Instance) string { return i.Node.Node }
-
-func containsFold(list []string, want string) bool {
-	for _, s := range list {
-		if strings.EqualFold(s, want) {
-			return true
-		}
-	}
-	return false
-}

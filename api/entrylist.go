@@ -2,7 +2,6 @@ package api
 
 import (
 	"encoding/json"
-	"maps"
 	"slices"
 	"strconv"
 	"unicode/utf8"
@@ -133,12 +132,26 @@ func appendStringMap(b []byte, m map[string]string) []byte { return appendMap(b,
 func appendMap[V any](b []byte, m map[string]V, appendElem func([]byte, V) []byte) []byte {
 	b = append(b, '{')
 	if len(m) > 0 {
-		for i, k := range slices.Sorted(maps.Keys(m)) {
+		keys := make([]string, 0, 8) // on the stack
+		for k := range m {
+			keys = append(keys, k)
+		}
+		slices.Sort(keys)
+		for i, k := range keys {
 			b = appendElem(append(appendString(appendComma(b, i), k), ':'), m[k])
 		}
 	}
 	return append(b, '}')
 }
+
+// needsNoEscape reports whether a byte is an ASCII character that appendString copies
+// unchanged.
+var needsNoEscape = func() (table [256]bool) {
+	for c := ' '; c < utf8.RuneSelf; c++ {
+		table[c] = c != '"' && c != '\\' && c != '<' && c != '>' && c != '&'
+	}
+	return table
+}()
 
 // appendString appends s as a JSON string. Like encoding/json, it replaces invalid
 // UTF-8 with U+FFFD and escapes <, > and &.
@@ -148,6 +161,10 @@ func appendString(b []byte, s string) []byte {
 	start := 0
 	for i := 0; i < len(s); {
 		c := s[i]
+		if needsNoEscape[c] {
+			i++
+			continue
+		}
 		if c >= utf8.RuneSelf {
 			r, n := utf8.DecodeRuneInString(s[i:])
 			if r == utf8.RuneError && n == 1 {
@@ -162,9 +179,6 @@ func appendString(b []byte, s string) []byte {
 			continue
 		}
 		i++
-		if c >= ' ' && c != '"' && c != '\\' && c != '<' && c != '>' && c != '&' {
-			continue
-		}
 		b = append(b, s[start:i-1]...)
 		start = i
 		switch c {

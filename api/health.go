@@ -1,10 +1,10 @@
 package api
 
 import (
-	"slices"
 	"strings"
 
 	"praetor/catalog"
+	"praetor/internal/acl"
 	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 )
@@ -38,7 +38,9 @@ func (a *API) healthState(c *call) (any, error) {
 	if err := normalizeStatus(&c.pathArg); err != nil && c.pathArg != catalog.AnyState {
 		c.warn("unknown check state: expected any, passing, warning or critical")
 	}
-	return a.readChecks(c, "check state", (*catalog.State).ChecksInState)
+	return a.readChecks(c, "check state", func(s *catalog.State, status string, w *radix.Waiter) ([]*catalog.Check, uint64) {
+		return s.ChecksWithMeta(status, ifAllVisible(c, c.params.nodeMeta(), acl.AllNodes, acl.AllServices), w)
+	})
 }
 
 // readChecks returns the checks that list finds for the last part of the path. argName
@@ -69,10 +71,11 @@ func (a *API) readChecks(c *call, argName string,
 // When a check is removed, its node no longer contributes to the index, but the index
 // cannot decrease because the removal itself raises the index of the checks.
 func (q query) filterByNodeMeta(v *state.View, checks []*catalog.Check, index uint64, w *radix.Waiter) ([]*catalog.Check, uint64) {
+	meta := q.nodeMeta()
 	checks = filterSlice(checks, func(check *catalog.Check) bool {
 		node, nodeIndex := v.Catalog.Node(check.Node, w)
 		index = max(index, nodeIndex)
-		return node != nil && q.matchesMeta(node)
+		return node != nil && node.HasMeta(meta)
 	})
 	return checks, index
 }
@@ -87,15 +90,15 @@ func (a *API) healthService(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	health := catalog.AnyHealth
+	if c.params.flag("passing") {
+		health = catalog.AllPassing
+	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
-		list, index := v.Catalog.Instances(c.pathArg, w)
-		list = filterSlice(filterByACL(c, list, c.caller.MayReadInstance), func(i catalog.Instance) bool {
-			return c.params.matchesInstance(i) && (!c.params.flag("passing") || allChecksPass(i)) && matches(i)
-		})
+		list, index := c.selectInstances(v, w, health)
+		if c.params.has("filter") {
+			list = filterSlice(list, matches)
+		}
 		return entryList(sortNear(c, v, list, instanceNode)), index
 	})
-}
-
-func allChecksPass(i catalog.Instance) bool {
-	return !slices.ContainsFunc(i.Checks, func(c *catalog.Check) bool { return c.Status != catalog.Passing })
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"net/http"
 	"net/netip"
@@ -165,8 +166,11 @@ func (a *API) queryExecute(c *call, name string) (any, error) {
 			return nil, err
 		}
 	}
-	seed := a.cfg.Seed()
-	result := v.Catalog.Execute(q, queryOrigin(c), a.cfg.Elsewhere(token.NewContext(c.r.Context())), rand.New(rand.NewChaCha8(seed)))
+	seed, origin := a.cfg.Seed(), queryOrigin(c)
+	if caller.May(acl.AllNodes) { // otherwise the ACLs may remove some of the instances drawn
+		origin.Limit = int(min(c.params.number("limit"), math.MaxInt32))
+	}
+	result := v.Catalog.Execute(q, origin, a.cfg.Elsewhere(token.NewContext(c.r.Context())), rand.New(rand.NewChaCha8(seed)))
 	if result.Datacenter == "" { // a remote datacenter has already applied its own ACLs
 		result.Instances = filterByACL(c, result.Instances, caller.MayReadInstance)
 	}

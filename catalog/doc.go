@@ -32,7 +32,11 @@
 //	        addresses         address, node               -> node
 //	        reverseServices   address, node, service ID   -> service
 //	        reverseNodes      LAN or WAN address, node    -> node
-//	        instances         service, node, service ID   -> Instance, as health reads return it
+//	        nodeMeta          metadata key, value, node   -> node
+//	        instances         service, node, service ID   -> Instance, as health reads return it;
+//	                                                         one tree for each worst status
+//	        traits            tag or "has IPv6", service, node, service ID
+//	        counts            kind, or service            -> number of instances (with checks)
 //	        tags              service, tag                -> number of instances
 //	        statuses          status, node, check ID      -> Check
 //	        checksByService   node, service ID, check ID  -> Check; service ID "" for node checks
@@ -41,6 +45,10 @@
 //	        queriesBySession  session, query ID           -> query ID
 //	marks   live              topic, name                 -> index
 //	        tombs             topic, name                 -> index
+//
+// The trees know how many keys lie under any prefix. [State.Select] uses these sizes to
+// pick the view with the fewest candidates for a [Filter], and [State.Sample] to find
+// the instance at a random position, so neither visits the rest of a large service.
 //
 // Every read is identified by a topic, such as "the instances of a service", and a
 // name, such as "web". The read's mark is the index at which its result last changed,

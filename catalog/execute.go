@@ -20,6 +20,13 @@ type Asker struct {
 	Near string     // overrides the query's Near if not empty
 	Node string     // the agent that received the request
 	Addr netip.Addr // the client's address; the zero Addr means unknown
+
+	// Limit, if positive, is the number of local instances that the client needs. The
+	// result may then omit the others; see Execution.Partial.
+	Limit int
+	// IPv6 restricts the result to local instances that match Filter.IPv6, and disables
+	// failover. It continues a partial result that had too few IPv6 addresses.
+	IPv6 bool
 }
 
 // Elsewhere lists the remote datacenters to which a query can fail over, and provides a
@@ -39,6 +46,7 @@ type Elsewhere struct {
 type Execution struct {
 	Instances  []Instance
 	Sorted     bool   // whether sorted by distance; if not, the order is random
+	Partial    bool   `json:",omitempty"` // whether Asker.Limit may have left out matching instances
 	Datacenter string // datacenter of the instances; "" means the local one
 	Failovers  int    // number of other datacenters queried
 	Silent     int    // number of those that did not respond, plus one if Elsewhere.Incomplete may hide more
@@ -49,16 +57,8 @@ type Execution struct {
 // has any. Unknown datacenters are skipped. A datacenter that fails is treated as
 // having no instances.
 func (s *State) Execute(q *Query, client Asker, remote Elsewhere, rng *rand.Rand) Execution {
-	var e Execution
-	all, _ := s.Instances(q.Service.Service, nil)
-	for _, i := range all {
-		if q.Service.Selects(i) {
-			e.Instances = append(e.Instances, i)
-		}
-	}
-	if len(e.Instances) > 0 {
-		shuffle(e.Instances, rng)
-		e.Instances, e.Sorted = SortNear(s, s.nearNode(q, client), e.Instances, func(i Instance) string { return i.Node.Node })
+	e := s.executeLocally(q, client, rng)
+	if len(e.Instances) > 0 || client.IPv6 {
 		return e
 	}
 	for _, dc := range q.Service.Failover.Order(remote.Nearest) {
@@ -77,6 +77,27 @@ func (s *State) Execute(q *Query, client Asker, remote Elsewhere, rng *rand.Rand
 	// tried.
 	if f := q.Service.Failover; remote.Incomplete && e.Failovers < f.NearestN+len(f.Datacenters)+len(f.Targets) {
 		e.Silent++
+	}
+	return e
+}
+
+// executeLocally returns the instances that q selects in this datacenter.
+func (s *State) executeLocally(q *Query, client Asker, rng *rand.Rand) (e Execution) {
+	f, limit, near := q.Service.filter(), client.Limit, s.nearNode(q, client)
+	f.IPv6 = client.IPv6
+	if from, _ := s.Coordinate(near, nil); from != nil {
+		limit = 0 // finding the nearest instances takes the distances of all
+	}
+	c := s.candidatesFor(q.Service.Service, f, limit)
+	found := c.sample(func(i Instance) bool { return q.Service.Selects(i) && (!f.IPv6 || i.mayHaveIPv6()) }, limit, rng)
+	if len(found.Instances) == 0 {
+		return e
+	}
+	shuffle(found.Instances, rng)
+	e.Instances, e.Sorted = SortNear(s, near, found.Instances, func(i Instance) string { return i.Node.Node })
+	e.Partial = found.Partial
+	if client.Limit > 0 && len(e.Instances) > client.Limit {
+		e.Instances, e.Partial = e.Instances[:client.Limit], true
 	}
 	return e
 }
@@ -135,7 +156,7 @@ func (s *ServiceQuery) Selects(i Instance) bool {
 	for _, tag := range s.Tags {
 		tag, negated := strings.CutPrefix(tag, "!")
 		// Reject the instance if it lacks a required tag or has an excluded one.
-		if slices.ContainsFunc(i.Service.Tags, func(t string) bool { return strings.EqualFold(t, tag) }) == negated {
+		if i.Service.hasTag(tag) == negated {
 			return false
 		}
 	}

@@ -61,15 +61,21 @@ func (s *State) Tombstones() int { return s.marks.tombs.Len() }
 // names that no longer exist. If w is not nil, it fires when the mark of such a name
 // changes.
 func (m *marks) indexUnder(kind topic, prefix string, w *radix.Waiter) uint64 {
-	index := m.floor
-	for _, mark := range m.live.All(kind.key(prefix), w) {
-		index = max(index, mark)
-	}
+	index := m.newestLive(kind.key(prefix), m.floor, w)
 	for _, mark := range m.tombs.All(kind.key(prefix), nil) {
 		index = max(index, mark)
 	}
 	return index
 }
+
+// newestLive returns the newest live mark whose key starts with prefix, or floor if none
+// is newer. If w is not nil, it fires when such a mark changes.
+func (m *marks) newestLive(prefix string, floor uint64, w *radix.Waiter) uint64 {
+	m.live.All(prefix, w) // registers w
+	return m.live.Newest(prefix, floor, markTimestamp)
+}
+
+func markTimestamp(mark uint64) uint64 { return mark }
 
 // marksTxn builds the next version of marks.
 type marksTxn struct {
@@ -85,6 +91,7 @@ func (m *marksTxn) mark(kind topic, name string) { m.changed = append(m.changed,
 // flushMarks sets the marks recorded during the command. It runs at the end of the
 // command, once it is known which results are empty.
 func (t *Txn) flushMarks() {
+	t.marks.live.SetTimestamp(t.index)
 	slices.Sort(t.marks.changed)
 	for _, key := range slices.Compact(t.marks.changed) {
 		if t.resultIsEmpty(topic(key[0]), key[1:]) {
@@ -121,9 +128,10 @@ func (t *Txn) resultIsEmpty(kind topic, name string) bool {
 	case topicNodeChecks:
 		isEmpty = isEmptySeq(t.checks.All(radix.KeyPrefix(name)))
 	case topicInstances:
-		isEmpty = isEmptySeq(t.instances.All(radix.KeyPrefix(name)))
+		isEmpty = t.instanceTrees().count(name) == 0
 	case topicServiceChecks:
-		isEmpty = isEmptySeq(serviceChecks(t.instances.All(radix.KeyPrefix(name))))
+		_, ok := t.counts.Get(checksCounts + name)
+		isEmpty = !ok
 	}
 	return isEmpty
 }

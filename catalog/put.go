@@ -27,6 +27,9 @@ func (t *Txn) putNode(n *Node) {
 	for _, a := range n.reverseKeys() {
 		t.reverseNodes.Insert(radix.Key(a, node), node)
 	}
+	for _, key := range sortedKeys(n.Meta) {
+		t.nodeMeta.Insert(metaPrefix(key, n.Meta[key])+node, node)
+	}
 	t.markNode(node, n)
 	t.staleInstances = append(t.staleInstances, instanceRef{node: node})
 }
@@ -59,6 +62,9 @@ func (t *Txn) unindexNode(node string, n *Node) {
 	}
 	for _, a := range n.reverseKeys() {
 		t.reverseNodes.Delete(radix.Key(a, node))
+	}
+	for _, key := range sortedKeys(n.Meta) {
+		t.nodeMeta.Delete(metaPrefix(key, n.Meta[key]) + node)
 	}
 	t.markNode(node, n)
 }
@@ -107,7 +113,7 @@ func (t *Txn) removeService(node, id string) {
 // unindexService removes s, which is no longer stored, from the views.
 func (t *Txn) unindexService(node string, s *Service) {
 	t.recordTagCounts(s, -1)
-	t.instances.Delete(radix.Key(foldName(s.Service), node, s.ID))
+	t.setInstance(radix.Key(foldName(s.Service), node, s.ID), nil)
 	for _, a := range s.reverseKeys() {
 		t.reverseServices.Delete(radix.Key(a, node, s.ID))
 	}
@@ -221,7 +227,7 @@ func (t *Txn) rebuildInstances(ref instanceRef) {
 	nodeChecks := t.checksOf(ref.node, "")
 	build := func(s *Service) {
 		i := &Instance{Node: n, Service: s, Checks: slices.Concat(nodeChecks, t.checksOf(ref.node, s.ID))}
-		t.instances.Insert(radix.Key(foldName(s.Service), ref.node, s.ID), i)
+		t.setInstance(radix.Key(foldName(s.Service), ref.node, s.ID), i)
 		t.marks.mark(topicInstances, foldName(s.Service))
 	}
 	if ref.service != "" {

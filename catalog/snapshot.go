@@ -96,7 +96,9 @@ func Load(src io.Reader) (*State, error) {
 	if l.err != nil {
 		return nil, fmt.Errorf("catalog: load snapshot: %w", l.err)
 	}
-	return l.txn.Commit(), nil
+	s := l.txn.Commit()
+	s.marks.live.RebuildTimestamps(markTimestamp)
+	return s, nil
 }
 
 // header is the first frame of a snapshot. It holds the floor and the number of frames

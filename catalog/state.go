@@ -40,14 +40,17 @@ type tables struct {
 // views holds secondary indexes for reads that would be slow on the tables. They are
 // derived entirely from the tables.
 type views struct {
-	ids             radix.Tree[string]    // folded node ID -> node
-	addresses       radix.Tree[string]    // address, node -> node
-	reverseServices radix.Tree[string]    // address, node, service ID -> service name
-	reverseNodes    radix.Tree[string]    // LAN or WAN address, node -> node
-	instances       radix.Tree[*Instance] // folded service name, node, service ID
-	tags            radix.Tree[int]       // service name, tag -> number of instances; see tagKey
-	statuses        radix.Tree[*Check]    // status, node, check ID
-	checksByService radix.Tree[*Check]    // node, service ID ("" for the node's own checks), check ID
+	ids             radix.Tree[string]   // folded node ID -> node
+	addresses       radix.Tree[string]   // address, node -> node
+	reverseServices radix.Tree[string]   // address, node, service ID -> service name
+	reverseNodes    radix.Tree[string]   // LAN or WAN address, node -> node
+	nodeMeta        radix.Tree[string]   // metadata key and value, node -> node; see metaPrefix
+	instances       instanceTrees        // folded service name, node, service ID
+	traits          radix.Tree[struct{}] // folded tag or ipv6Trait, key in instances
+	counts          radix.Tree[int]      // see counter
+	tags            radix.Tree[int]      // service name, tag -> number of instances; see tagKey
+	statuses        radix.Tree[*Check]   // status, node, check ID
+	checksByService radix.Tree[*Check]   // node, service ID ("" for the node's own checks), check ID
 }
 
 // New returns an empty catalog.
@@ -65,7 +68,10 @@ func New() *State {
 			addresses:       radix.New[string](),
 			reverseServices: radix.New[string](),
 			reverseNodes:    radix.New[string](),
-			instances:       radix.New[*Instance](),
+			nodeMeta:        radix.New[string](),
+			instances:       instanceTrees{radix.New[*Instance](), radix.New[*Instance](), radix.New[*Instance]()},
+			traits:          radix.New[struct{}](),
+			counts:          radix.New[int](),
 			tags:            radix.New[int](),
 			statuses:        radix.New[*Check](),
 			checksByService: radix.New[*Check](),
@@ -162,6 +168,18 @@ func (s *State) ServicesByAddress(addr netip.Addr) []string {
 	return slices.Compact(names)
 }
 
+// InstancesByAddress yields the instances whose services ServicesByAddress returns.
+func (s *State) InstancesByAddress(addr netip.Addr) iter.Seq[Instance] {
+	prefix := radix.KeyPrefix(canonicalIP(addr.String()))
+	return func(yield func(Instance) bool) {
+		for key, name := range s.reverseServices.All(prefix, nil) {
+			if !yield(*s.instances.get(radix.Key(foldName(name), key[len(prefix):]))) {
+				return
+			}
+		}
+	}
+}
+
 // ByWANAddress returns the nodes and the sorted service names that have addr as their
 // wan, wan_ipv4 or wan_ipv6 address but not as a LAN address.
 func (s *State) ByWANAddress(addr netip.Addr) (nodes []*Node, services []string) {
@@ -203,28 +221,13 @@ func (s *State) Services(w *radix.Waiter) (map[string][]string, uint64) {
 // Instances returns the instances of a service, sorted by node and ID. The service name
 // is case-insensitive.
 func (s *State) Instances(service string, w *radix.Waiter) ([]Instance, uint64) {
-	index := s.marks.index(topicInstances, foldName(service), w)
-	var instances []Instance
-	for _, i := range s.instances.All(radix.KeyPrefix(foldName(service)), nil) {
-		instances = append(instances, *i)
-	}
-	return instances, index
+	return s.Select(service, Filter{}, w)
 }
 
 // AllInstances returns the instances of all services, sorted by service, node
 // and ID.
 func (s *State) AllInstances(w *radix.Waiter) ([]Instance, uint64) {
-	// A removed service has no mark in live, so the loop below misses it. The mark of
-	// the service list covers the removal.
-	index := s.marks.index(topicServices, "", w)
-	for _, mark := range s.marks.live.All(topicInstances.key(""), w) {
-		index = max(index, mark)
-	}
-	var instances []Instance
-	for _, i := range s.instances.All("", nil) {
-		instances = append(instances, *i)
-	}
-	return instances, index
+	return s.InstancesWithMeta(nil, w)
 }
 
 // NodeChecks returns all checks on a node, including those of its services,
@@ -245,25 +248,19 @@ func (s *State) Check(node, id string) *Check {
 // sorted by node, service ID and check ID.
 func (s *State) ServiceChecks(service string, w *radix.Waiter) ([]*Check, uint64) {
 	index := s.marks.index(topicServiceChecks, foldName(service), w)
-	var checks []*Check
-	for _, c := range serviceChecks(s.instances.All(radix.KeyPrefix(foldName(service)), nil)) {
-		checks = append(checks, c)
+	if _, ok := s.counts.Get(checksCounts+foldName(service), nil); !ok {
+		return nil, index
 	}
-	return checks, index
-}
-
-// serviceChecks yields each instance's service checks, excluding node checks, along
-// with the instance's key.
-func serviceChecks(instances iter.Seq2[string, *Instance]) iter.Seq2[string, *Check] {
-	return func(yield func(string, *Check) bool) {
-		for key, i := range instances {
-			for _, c := range i.Checks {
-				if c.ServiceID != "" && !yield(key, c) {
-					return
-				}
+	var checks []*Check
+	instances, _ := s.Instances(service, nil)
+	for _, i := range instances {
+		for _, c := range i.Checks {
+			if c.ServiceID != "" {
+				checks = append(checks, c)
 			}
 		}
 	}
+	return checks, index
 }
 
 // ChecksInState returns the checks with the status Passing, Warning or
@@ -323,19 +320,20 @@ type Usage struct {
 // ServersService is the service name under which the servers are registered.
 const ServersService = "consul"
 
-// Usage counts the catalog's contents. It takes time proportional to the number of
-// instances.
+// Usage counts the catalog's contents without visiting them.
 func (s *State) Usage() Usage {
-	u := Usage{Nodes: s.nodes.Len(), Instances: s.services.Len(), Kinds: map[string]int{}}
-	last := ""
-	for key, i := range s.instances.All("", nil) {
-		if name := key[:len(foldName(i.Service.Service))]; name != last {
-			u.Services, last = u.Services+1, name
-		}
-		u.Kinds[i.Service.Kind]++
-		if last == ServersService {
-			u.Servers++
-		}
+	u := Usage{
+		Nodes: s.nodes.Len(), Instances: s.services.Len(), Kinds: map[string]int{},
+		Services: s.marks.live.Count(topicInstances.key("")), // every service with an instance has a live mark
+		Servers:  s.instances.count(ServersService),
+	}
+	typical := u.Instances
+	for key, n := range s.counts.All(kindCounts, nil) {
+		u.Kinds[key[len(kindCounts):]] = n
+		typical -= n
+	}
+	if typical > 0 {
+		u.Kinds[""] = typical
 	}
 	return u
 }

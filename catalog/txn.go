@@ -52,7 +52,10 @@ type viewsTxn struct {
 	addresses       radix.Txn[string]
 	reverseServices radix.Txn[string]
 	reverseNodes    radix.Txn[string]
-	instances       radix.Txn[*Instance]
+	nodeMeta        radix.Txn[string]
+	instances       [healthTrees]radix.Txn[*Instance]
+	traits          radix.Txn[struct{}]
+	counts          radix.Txn[int]
 	tags            radix.Txn[int]
 	statuses        radix.Txn[*Check]
 	checksByService radix.Txn[*Check]
@@ -70,7 +73,10 @@ func (s *State) Txn() *Txn {
 			addresses:       s.addresses.Txn(),
 			reverseServices: s.reverseServices.Txn(),
 			reverseNodes:    s.reverseNodes.Txn(),
-			instances:       s.instances.Txn(),
+			nodeMeta:        s.nodeMeta.Txn(),
+			instances:       [...]radix.Txn[*Instance]{s.instances[passingTree].Txn(), s.instances[warningTree].Txn(), s.instances[criticalTree].Txn()},
+			traits:          s.traits.Txn(),
+			counts:          s.counts.Txn(),
 			tags:            s.tags.Txn(),
 			statuses:        s.statuses.Txn(),
 			checksByService: s.checksByService.Txn(),
@@ -92,7 +98,10 @@ func (t *Txn) Commit() *State {
 			addresses:       t.addresses.Commit(),
 			reverseServices: t.reverseServices.Commit(),
 			reverseNodes:    t.reverseNodes.Commit(),
-			instances:       t.instances.Commit(),
+			nodeMeta:        t.nodeMeta.Commit(),
+			instances:       instanceTrees{t.instances[passingTree].Commit(), t.instances[warningTree].Commit(), t.instances[criticalTree].Commit()},
+			traits:          t.traits.Commit(),
+			counts:          t.counts.Commit(),
 			tags:            t.tags.Commit(),
 			statuses:        t.statuses.Commit(),
 			checksByService: t.checksByService.Commit(),

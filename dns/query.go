@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"strings"
@@ -41,16 +42,26 @@ func (l *lookup) preparedQueryRecords(ctx context.Context, dc, name string) ([]r
 	if !hasTTL {
 		ttl = l.h.cfg.TTL.forService(strings.ToLower(result.Service)) // the patterns are in lower case
 	}
-	if result.Execution.Datacenter != "" {
-		dc = result.Execution.Datacenter
-		l.setDatacenter(dc)
+	draw := func(limit int, ipv6 bool) (batch, error) {
+		client.Limit, client.IPv6 = limit, ipv6
+		more, err := l.h.src.Query(ctx, l.rng, dc, name, client)
+		if err != nil || more == nil || more.Execution.Datacenter != result.Execution.Datacenter {
+			return batch{}, err
+		}
+		return batchOf(&more.Execution), nil
 	}
-	healthy := make([]*catalog.Instance, len(result.Execution.Instances))
-	for i := range healthy {
-		healthy[i] = &result.Execution.Instances[i]
-	}
+	foundIn := cmp.Or(result.Execution.Datacenter, dc)
+	l.setDatacenter(foundIn)
 	l.sorted = result.Execution.Sorted
-	return l.instanceRecords(ctx, dc, healthy, ttlSeconds(ttl)), nil
+	return l.instanceRecords(ctx, foundIn, l.drawn(batchOf(&result.Execution), draw), ttlSeconds(ttl)), nil
+}
+
+func batchOf(e *catalog.Execution) batch {
+	b := batch{make([]*catalog.Instance, len(e.Instances)), e.Partial}
+	for i := range b.instances {
+		b.instances[i] = &e.Instances[i]
+	}
+	return b
 }
 
 // subnetOf returns the query's EDNS client subnet option (RFC 7871), or nil if it has

@@ -2,6 +2,7 @@ package dns
 
 import (
 	"context"
+	"iter"
 	"net/netip"
 	"slices"
 
@@ -16,24 +17,31 @@ import (
 // reported as nonexistent.
 func (l *lookup) serviceRecords(ctx context.Context, dc string, t parsedName) ([]record, error) {
 	name, tag := t.name, t.tag
-	all, err := l.h.src.Service(ctx, dc, name)
+	if t.preferUDP {
+		// Unhealthy instances count here. Otherwise, when the last instance tagged udp
+		// failed, clients would get the ports of the TCP instances.
+		f := catalog.Filter{Tags: []string{"udp"}}
+		s, err := SampleFrom(ctx, l.h.src, l.rng, dc, name, f, 1)
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(s.Instances, f.Matches) {
+			tag = "udp"
+		}
+	}
+	draw := l.serviceDraws(ctx, dc, name, tag)
+	first, err := draw(l.sampleSize(), false)
 	if err != nil {
 		return nil, err
 	}
-	// Unhealthy instances count here. Otherwise, when the last instance tagged udp
-	// failed, clients would get the ports of the TCP instances.
-	if t.preferUDP && slices.ContainsFunc(all, func(inst catalog.Instance) bool { return hasTag(&inst, "udp") }) {
-		tag = "udp"
-	}
-	healthy := l.healthyInstances(all, tag)
-	if len(healthy) == 0 {
+	if len(first.instances) == 0 {
 		return nil, errNoName
 	}
-	return l.instanceRecords(ctx, dc, healthy, ttlSeconds(l.h.cfg.TTL.forService(name))), nil
+	return l.instanceRecords(ctx, dc, l.drawn(first, draw), ttlSeconds(l.h.cfg.TTL.forService(name))), nil
 }
 
 // instanceRecords returns the records for the given instances. ttl is in seconds.
-func (l *lookup) instanceRecords(ctx context.Context, dc string, healthy []*catalog.Instance, ttl uint32) []record {
+func (l *lookup) instanceRecords(ctx context.Context, dc string, healthy iter.Seq[*catalog.Instance], ttl uint32) []record {
 	l.limits.answers = l.limits.instances
 	switch l.qtype {
 	case dns.TypeSRV:
@@ -50,15 +58,16 @@ func (l *lookup) instanceRecords(ctx context.Context, dc string, healthy []*cata
 // addressRecords returns a record for each distinct address of the instances. If none
 // has an IP address but one has a host name, it returns an alias for that name. A name
 // can have only one CNAME and no other records alongside it (RFC 1034, section 3.6.2).
-func (l *lookup) addressRecords(ctx context.Context, healthy []*catalog.Instance, ttl uint32) []record {
+func (l *lookup) addressRecords(ctx context.Context, healthy iter.Seq[*catalog.Instance], ttl uint32) []record {
 	maxRecords := l.recordsNeeded()
 	if limit := l.h.cfg.Instances.MostAddresses; limit > 0 {
 		maxRecords = min(maxRecords, limit)
 	}
-	found := make([]record, 0, min(len(healthy), maxRecords))
+	found := make([]record, 0, min(minSample, maxRecords))
 	seen := make(map[netip.Addr]bool)
 	alias := ""
-	for inst := range l.shuffled(healthy) {
+	wantsAddresses := l.qtype == dns.TypeA || l.qtype == dns.TypeAAAA || l.qtype == dns.TypeANY
+	for inst := range healthy {
 		addrs := l.addressesOf(inst)
 		if !addrs.HasIP() {
 			alias = addrs.Main.Address
@@ -69,7 +78,7 @@ func (l *lookup) addressRecords(ctx context.Context, healthy []*catalog.Instance
 				found = append(found, l.ipRecords(ip.Addr(), ttl)...)
 			}
 		}
-		if len(found) >= maxRecords {
+		if len(found) >= maxRecords || len(seen) > 0 && !wantsAddresses {
 			break
 		}
 	}
@@ -104,11 +113,11 @@ type endpoint struct {
 
 // srvRecords returns an SRV record (RFC 2782) for each distinct endpoint of the
 // instances, along with the addresses of its target.
-func (l *lookup) srvRecords(ctx context.Context, dc string, healthy []*catalog.Instance, ttl uint32) []record {
-	found := make([]record, 0, min(len(healthy), l.recordsNeeded()))
+func (l *lookup) srvRecords(ctx context.Context, dc string, healthy iter.Seq[*catalog.Instance], ttl uint32) []record {
+	found := make([]record, 0, min(minSample, l.recordsNeeded()))
 	seenEndpoints := make(map[endpoint]bool)
 	seenTargets := make(map[string]bool)
-	for inst := range l.shuffled(healthy) {
+	for inst := range healthy {
 		for _, ep := range l.endpointsOf(dc, inst) {
 			if ep.target == "" || seenEndpoints[ep] {
 				continue
@@ -179,10 +188,10 @@ func (l *lookup) targetAddrs(ctx context.Context, ep endpoint, ttl uint32) (addr
 }
 
 // metaRecords returns the metadata of each node once.
-func (l *lookup) metaRecords(healthy []*catalog.Instance, ttl uint32) []record {
+func (l *lookup) metaRecords(healthy iter.Seq[*catalog.Instance], ttl uint32) []record {
 	var found []record
 	seen := make(map[string]bool)
-	for inst := range l.shuffled(healthy) {
+	for inst := range healthy {
 		if seen[inst.Node.Node] {
 			continue
 		}

@@ -46,6 +46,14 @@ func (s *Snapshot) Service(_ context.Context, dc, name string) ([]catalog.Instan
 	return instances, nil
 }
 
+// Sample implements [Sampler].
+func (s *Snapshot) Sample(_ context.Context, rng *rand.Rand, dc, name string, f catalog.Filter, limit int) (catalog.Sample, error) {
+	if err := s.checkDatacenter(dc); err != nil {
+		return catalog.Sample{}, err
+	}
+	return s.State().Sample(name, f, limit, rng), nil
+}
+
 // ByAddress returns the nodes and services with that address.
 func (s *Snapshot) ByAddress(_ context.Context, dc string, ip netip.Addr) (Holders, error) {
 	if err := s.checkDatacenter(dc); err != nil {

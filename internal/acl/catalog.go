@@ -6,6 +6,12 @@ import (
 	"praetor/catalog"
 )
 
+// Requests to read every node and every service, whatever their names.
+var (
+	AllNodes    = Request{Resource: Node, Access: Read, Tree: true}
+	AllServices = Request{Resource: Service, Access: Read, Tree: true}
+)
+
 // MayReadNode reports whether the caller may read a node.
 func (c *Caller) MayReadNode(n *catalog.Node) bool { return c.May(Node.Read(n.Node)) }
 

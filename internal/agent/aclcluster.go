@@ -136,19 +136,44 @@ func (g guardedCluster) Service(ctx context.Context, dc, name string) ([]catalog
 	return filterVisible(all, caller.MayReadInstance), err
 }
 
+func (g guardedCluster) Sample(ctx context.Context, rng *rand.Rand, dc, name string, f catalog.Filter, limit int) (catalog.Sample, error) {
+	caller, err := g.readCaller(ctx)
+	if err != nil || !caller.May(acl.Service.Read(name)) {
+		return catalog.Sample{}, err
+	}
+	return sampleVisible(caller, limit, func(n int) (catalog.Sample, error) { return dns.SampleFrom(ctx, g.inner, rng, dc, name, f, n) })
+}
+
+// sampleVisible calls draw with a growing limit until the sample has enough instances
+// that the caller may read, or is complete. It returns only those instances.
+func sampleVisible(caller *acl.Caller, limit int, draw func(limit int) (catalog.Sample, error)) (catalog.Sample, error) {
+	for n := limit; ; n *= 4 {
+		s, err := draw(n)
+		s.Instances = filterVisible(s.Instances, caller.MayReadInstance)
+		if err != nil || !s.Partial {
+			return s, err
+		}
+		if len(s.Instances) >= limit {
+			s.Instances = s.Instances[:limit]
+			return s, nil
+		}
+	}
+}
+
 func (g guardedCluster) ByAddress(ctx context.Context, dc string, ip netip.Addr) (dns.Holders, error) {
 	caller, err := g.readCaller(ctx)
 	if err != nil {
 		return dns.Holders{}, err
 	}
 	h, err := g.inner.ByAddress(ctx, dc, ip)
-	return dns.Holders{Nodes: filterVisible(h.Nodes, caller.MayReadNode), Services: filterVisible(h.Services, func(name string) bool {
-		all, _ := g.inner.Service(ctx, dc, name)
-		return slices.ContainsFunc(all, func(i catalog.Instance) bool {
-			addr, _ := netip.ParseAddr(i.Service.Address)
-			return addr.Unmap() == ip.Unmap() && caller.MayReadInstance(i)
-		})
-	})}, err
+	visible := map[string]bool{}
+	for i := range g.guard.Store.View().Catalog.InstancesByAddress(ip) {
+		if addr, _ := netip.ParseAddr(i.Service.Address); addr.Unmap() == ip.Unmap() && caller.MayReadInstance(i) {
+			visible[i.Service.Service] = true
+		}
+	}
+	h.Services = filterVisible(h.Services, func(name string) bool { return visible[name] })
+	return dns.Holders{Nodes: filterVisible(h.Nodes, caller.MayReadNode), Services: h.Services}, err
 }
 
 func (g guardedCluster) Query(ctx context.Context, rng *rand.Rand, dc, name string, source catalog.Asker) (*dns.QueryAnswer, error) {
@@ -157,6 +182,9 @@ func (g guardedCluster) Query(ctx context.Context, rng *rand.Rand, dc, name stri
 	caller, err := g.readCaller(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if !caller.May(acl.AllNodes) {
+		source.Limit = 0 // the ACLs may remove some of the instances drawn
 	}
 	result, err := g.inner.Query(ctx, rng, dc, name, source)
 	if result != nil && result.Execution.Datacenter == "" { // a remote datacenter applies its own rules
@@ -181,6 +209,10 @@ func (d dnsWithToken) Node(ctx context.Context, dc, name string) (*catalog.Node,
 
 func (d dnsWithToken) Service(ctx context.Context, dc, name string) ([]catalog.Instance, error) {
 	return d.Source.Service(d.withToken(ctx), dc, name)
+}
+
+func (d dnsWithToken) Sample(ctx context.Context, rng *rand.Rand, dc, name string, f catalog.Filter, limit int) (catalog.Sample, error) {
+	return dns.SampleFrom(d.withToken(ctx), d.Source, rng, dc, name, f, limit)
 }
 
 func (d dnsWithToken) ByAddress(ctx context.Context, dc string, ip netip.Addr) (dns.Holders, error) {

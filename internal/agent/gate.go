@@ -54,6 +54,14 @@ func (g gatedCluster) Service(ctx context.Context, dc, name string) ([]catalog.I
 	return all, g.confirmAbsence(len(all) > 0, err)
 }
 
+func (g gatedCluster) Sample(ctx context.Context, rng *rand.Rand, dc, name string, f catalog.Filter, limit int) (catalog.Sample, error) {
+	if err := g.checkStaleness(ctx); err != nil {
+		return catalog.Sample{}, err
+	}
+	s, err := dns.SampleFrom(ctx, g.Cluster, rng, dc, name, f, limit)
+	return s, g.confirmAbsence(len(s.Instances) > 0, err)
+}
+
 func (g gatedCluster) ByAddress(ctx context.Context, dc string, ip netip.Addr) (dns.Holders, error) {
 	if err := g.checkStaleness(ctx); err != nil {
 		return dns.Holders{}, err

@@ -128,7 +128,7 @@ func (d *driver) adminCommand(ctx context.Context, cmd []byte) (state.Result, er
 
 // localCluster implements transport.Cluster on a server, using the server's own state.
 type localCluster struct {
-	dns.Source
+	*dns.Snapshot
 	*driver
 }
 

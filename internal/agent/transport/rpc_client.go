@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"strconv"
 	"strings"
 
 	"praetor/catalog"
@@ -94,6 +95,18 @@ func (s *Servers) Service(ctx context.Context, dc, name string) ([]catalog.Insta
 	return decodeInstances(b)
 }
 
+// Sample implements dns.Sampler.
+func (s *Servers) Sample(ctx context.Context, _ *rand.Rand, dc, name string, f catalog.Filter, limit int) (catalog.Sample, error) {
+	if err := s.checkDatacenter(dc); err != nil {
+		return catalog.Sample{}, err
+	}
+	b, err := s.fetch(ctx, http.MethodGet, pathService+url.PathEscape(name)+"?"+encodeSampleParams(f, limit), nil)
+	if err != nil {
+		return catalog.Sample{}, err
+	}
+	return decodeSample(b)
+}
+
 // ByAddress implements dns.Source.
 func (s *Servers) ByAddress(ctx context.Context, dc string, ip netip.Addr) (found dns.Holders, err error) {
 	err = s.lookup(ctx, dc, pathAddress+ip.String(), &found)
@@ -102,7 +115,10 @@ func (s *Servers) ByAddress(ctx context.Context, dc string, ip netip.Addr) (foun
 
 // Query implements dns.Source.
 func (s *Servers) Query(ctx context.Context, _ *rand.Rand, dc, name string, asker catalog.Asker) (a *dns.QueryAnswer, err error) {
-	v := url.Values{"name": {name}, "agent": {asker.Node}, "client": {asker.Addr.String()}}
+	v := url.Values{"name": {name}, "agent": {asker.Node}, "client": {asker.Addr.String()}, "limit": {strconv.Itoa(asker.Limit)}}
+	if asker.IPv6 {
+		v.Set("ipv6", "")
+	}
 	err = s.lookup(ctx, dc, pathQuery+"?"+v.Encode(), &a)
 	return a, err
 }

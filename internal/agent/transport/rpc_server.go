@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/netip"
+	"strconv"
 	"strings"
 	"time"
 
@@ -25,7 +26,7 @@ const (
 	pathCoordinate  = "/internal/locate"      // POST a node's name and coordinate; returns true
 	pathNodeEntries = "/internal/registered/" // GET a node's local.View
 	pathNode        = "/internal/node/"       // GET a node, for DNS
-	pathService     = "/internal/service/"    // GET a service's instances, for DNS; see appendInstances
+	pathService     = "/internal/service/"    // GET a service's instances, for DNS; see serviceHandler
 	pathQuery       = "/internal/query"       // GET the result of a prepared query, for DNS
 	pathAddress     = "/internal/address/"    // GET the nodes at an address, for DNS
 )
@@ -54,18 +55,12 @@ func Handler(apiHandler http.Handler, cluster Cluster, datacenter string, random
 	}
 	get(pathNodeEntries, func(ctx context.Context, arg string) (any, error) { return cluster.NodeEntries(ctx, arg) })
 	get(pathNode, func(ctx context.Context, arg string) (any, error) { return cluster.Node(ctx, datacenter, arg) })
-	routes.HandleFunc("GET "+pathService+"{arg...}", func(w http.ResponseWriter, r *http.Request) {
-		instances, err := cluster.Service(r.Context(), datacenter, r.PathValue("arg"))
-		if err != nil {
-			writeError(w, err)
-			return
-		}
-		w.Write(appendInstances(nil, instances))
-	})
+	routes.HandleFunc("GET "+pathService+"{arg...}", serviceHandler(cluster, datacenter, random))
 	routes.HandleFunc("GET "+pathQuery, func(w http.ResponseWriter, r *http.Request) {
 		v := r.URL.Query()
 		client, _ := netip.ParseAddr(v.Get("client")) // the zero Addr means that the address is unknown
-		asker := catalog.Asker{Node: v.Get("agent"), Addr: client}
+		limit, _ := strconv.Atoi(v.Get("limit"))      // older agents send none, which means all
+		asker := catalog.Asker{Node: v.Get("agent"), Addr: client, Limit: limit, IPv6: v.Has("ipv6")}
 		result, err := cluster.Query(r.Context(), random.NewRand(), datacenter, v.Get("name"), asker)
 		writeJSON(w, result, err)
 	})

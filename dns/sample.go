@@ -1,0 +1,121 @@
+package dns
+
+import (
+	"context"
+	"iter"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/miekg/dns"
+
+	"praetor/catalog"
+)
+
+// A Sampler is a Source that can return a random part of a large service. Implementing
+// it is optional. It saves copying or transferring thousands of instances for a reply
+// that holds three.
+type Sampler interface {
+	// Sample returns at least limit instances of the service, drawn uniformly from those
+	// that match f, or all that match. A result that is not partial may also contain
+	// instances that do not match. f has no NodeMeta.
+	Sample(ctx context.Context, rng *rand.Rand, dc, name string, f catalog.Filter, limit int) (catalog.Sample, error)
+}
+
+// SampleFrom calls src.Sample if src is a [Sampler], and otherwise returns the whole
+// service.
+func SampleFrom(ctx context.Context, src Source, rng *rand.Rand, dc, name string, f catalog.Filter, limit int) (catalog.Sample, error) {
+	if s, ok := src.(Sampler); ok {
+		return s.Sample(ctx, rng, dc, name, f, limit)
+	}
+	all, err := src.Service(ctx, dc, name)
+	return catalog.Sample{Instances: all}, err
+}
+
+const (
+	// minSample is the least number of instances requested at a time. Smaller services
+	// are read whole.
+	minSample = 8
+	// sampleGrowth is the factor by which each further sample is larger than the last.
+	sampleGrowth = 8
+)
+
+// A batch holds instances that an answer may include.
+type batch struct {
+	instances []*catalog.Instance
+	partial   bool // whether there may be others
+}
+
+// A drawFunc returns a new random batch of about limit instances. If ipv6 is true, it may
+// skip instances that have no IPv6 address.
+type drawFunc func(limit int, ipv6 bool) (batch, error)
+
+// sampleSize returns the size of the first batch. It includes a few spare instances,
+// because some may share an address.
+func (l *lookup) sampleSize() int {
+	n := l.limits.instances
+	if l.qtype == dns.TypeSRV {
+		n = min(n, l.limits.size/minSRVSize)
+	} else if most := l.h.cfg.Instances.MostAddresses; most > 0 {
+		n = min(n, most)
+	}
+	return max(n+n/8+2, minSample)
+}
+
+// serviceDraws returns a function that draws healthy instances with a tag from a service.
+// Once the Source has returned all of them, further draws do not call it again.
+func (l *lookup) serviceDraws(ctx context.Context, dc, name, tag string) drawFunc {
+	f := catalog.Filter{Health: catalog.NotCritical}
+	if l.h.cfg.Instances.OnlyPassing {
+		f.Health = catalog.AllPassing
+	}
+	if tag != "" {
+		f.Tags = []string{tag}
+	}
+	fetched := catalog.Sample{Partial: true}
+	return func(limit int, ipv6 bool) (_ batch, err error) {
+		f := f
+		if f.IPv6 = ipv6; fetched.Partial {
+			if fetched, err = SampleFrom(ctx, l.h.src, l.rng, dc, name, f, limit); err != nil {
+				return batch{}, err
+			}
+		}
+		s := fetched
+		if !s.Partial && len(s.Instances) > limit {
+			s = catalog.SampleOf(s.Instances, f, limit, l.rng)
+		}
+		return batch{l.healthyInstances(s.Instances, tag), s.Partial}, nil
+	}
+}
+
+// drawn yields the instances of the first batch and then, as long as the caller continues
+// and instances remain, those of ever larger batches. Batches are independent, so an
+// instance may repeat. If a later draw fails, the sequence ends early: a shorter answer
+// is more useful than none.
+func (l *lookup) drawn(first batch, draw drawFunc) iter.Seq[*catalog.Instance] {
+	return func(yield func(*catalog.Instance) bool) {
+		b, ipv6 := first, false
+		for limit := l.sampleSize(); ; {
+			for inst := range l.shuffled(b.instances) {
+				if !yield(inst) {
+					return
+				}
+			}
+			if !b.partial || len(b.instances) < limit { // a short batch means that the Source has no more to give
+				return
+			}
+			// Resolvers ask for AAAA records even if a service has only IPv4 addresses.
+			// Once one IP address rules out an alias, only IPv6 instances matter.
+			if !ipv6 && l.qtype == dns.TypeAAAA && slices.ContainsFunc(b.instances, l.hasIP) {
+				ipv6 = true
+			} else {
+				limit *= sampleGrowth
+			}
+			var err error
+			if b, err = draw(limit, ipv6); err != nil {
+				return
+			}
+		}
+	}
+}
+
+func (l *lookup) hasIP(inst *catalog.Instance) bool { return l.addressesOf(inst).HasIP() }
