@@ -92,9 +92,13 @@ func encodeRestore(kind CommandKind, c restoreCommand) []byte {
 
 func decodeRestore(kind CommandKind, b []byte) (restoreCommand, error) {
 	r := wire.NewReader(b)
-	c := restoreCommand{op: restoreOp(r.Byte()), id: r.Uvarint(), number: r.Uvarint(), data: r.Bytes(MaxRestoreChunk)}
+	c := restoreCommand{op: restoreOp(r.Byte())}
 	known := c.op >= restoreBegin && c.op <= restoreAbort || kind == kindBackup && c.op == backupMerge
-	if !known || c.id == 0 {
+	if !known { // checked first, because a newer operation may have different fields
+		r.Fail(fmt.Errorf("%w: unknown operation %d", wire.ErrNewer, c.op))
+	}
+	c.id, c.number, c.data = r.Uvarint(), r.Uvarint(), r.Bytes(MaxRestoreChunk)
+	if c.id == 0 {
 		r.Fail(wire.ErrValue)
 	}
 	if err := r.Close(); err != nil {

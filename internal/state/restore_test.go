@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -15,6 +16,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/dev/testdepth"
+	"praetor/internal/lib/wire"
 	"praetor/kv"
 )
 
@@ -226,6 +228,25 @@ func TestUploadSurvivesSnapshot(t *testing.T) {
 	}
 	if e, _ := v.KV.Get("a", nil); e == nil || string(e.Value) != "then" {
 		t.Errorf("Get(a) = %+v, want the restored value", e)
+	}
+}
+
+func TestDecodeRestoreDistinguishesNewerFromInvalid(t *testing.T) {
+	for _, test := range []struct {
+		name    string
+		kind    CommandKind
+		payload []byte
+		want    error
+	}{
+		{"an unknown operation", kindBackup, []byte{99, 7, 0, 0}, wire.ErrNewer},
+		{"an unknown operation with other fields", kindBackup, []byte{99}, wire.ErrNewer},
+		{"an operation of the other kind", kindRestore, []byte{byte(backupMerge), 7, 0, 0}, wire.ErrNewer},
+		{"upload ID 0", kindRestore, []byte{byte(restoreAbort), 0, 0, 0}, wire.ErrValue},
+		{"no operation", kindRestore, nil, wire.ErrShort},
+	} {
+		if _, err := decodeRestore(test.kind, test.payload); !errors.Is(err, test.want) {
+			t.Errorf("%s: got %v, want %v", test.name, err, test.want)
+		}
 	}
 }
 
