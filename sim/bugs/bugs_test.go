@@ -245,6 +245,22 @@ func TestScoreCountsOnlySearch(t *testing.T) {
 	}
 }
 
+func TestStrictFailsOnUndetectedBugInEitherFormat(t *testing.T) {
+	m := Matrix{Limit: 10, Kills: []Kill{{Bug: Bug{Name: "caught"}, Rule: "r", Seeds: 1}, {Bug: Bug{Name: "missed"}}}}
+	for _, asJSON := range []bool{false, true} {
+		for _, strict := range []bool{false, true} {
+			var out bytes.Buffer
+			err := Command{Out: &out}.printResult(m, asJSON, strict)
+			if (err != nil) != strict || strict && !strings.HasSuffix(err.Error(), "undetected: missed") {
+				t.Errorf("-json=%v -strict=%v: error = %v, want one that names the missed bug only with -strict", asJSON, strict, err)
+			}
+			if out.Len() == 0 || json.Valid(out.Bytes()) != asJSON {
+				t.Errorf("-json=%v -strict=%v: unexpected output %q", asJSON, strict, &out)
+			}
+		}
+	}
+}
+
 func TestEveryBugNamesExistingInvariant(t *testing.T) {
 	for _, b := range mustAll(t) {
 		if !slices.ContainsFunc(sim.Rules(), func(r sim.Rule) bool { return r.Name == b.Checker }) {

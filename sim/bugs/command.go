@@ -66,7 +66,13 @@ func (c Command) Run(ctx context.Context, args []string) error {
 			return fmt.Errorf("bugs: write the matrix: %w", err)
 		}
 	}
-	if *asJSON {
+	return c.printResult(m, *asJSON, *strict)
+}
+
+// printResult prints the matrix as JSON, or the summary that follows its text rows. If
+// strict is set, it returns an error that names any undetected bugs.
+func (c Command) printResult(m Matrix, asJSON, strict bool) error {
+	if asJSON {
 		if err := json.NewEncoder(c.Out).Encode(m.report()); err != nil {
 			return err
 		}
@@ -74,7 +80,7 @@ func (c Command) Run(ctx context.Context, args []string) error {
 		io.WriteString(c.Out, m.Checkers())
 		fmt.Fprintln(c.Out, m.Summary())
 	}
-	if names := m.survivors(); *strict && len(names) > 0 {
+	if names := m.survivors(); strict && len(names) > 0 {
 		return fmt.Errorf("bugs: undetected: %s", strings.Join(names, ", "))
 	}
 	return nil
