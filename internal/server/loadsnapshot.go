@@ -89,7 +89,7 @@ func (s *Server) installSnapshot(now time.Duration, meta *raft.SnapshotMeta) {
 	s.updateAbstention(now)
 	s.out.Loads = append(s.out.Loads, t)
 	s.failWritesThrough(meta.Index)
-	s.trace(now, "snapshot: loads the leader's snapshot at index %d", meta.Index)
+	s.trace(now, "snapshot: loading the leader's snapshot at index %d", meta.Index)
 }
 
 // replaceView makes v the current View. The entries buffered during the load are
@@ -123,7 +123,7 @@ func (s *Server) loadBackup(now time.Duration) {
 		return nil
 	}
 	s.backupLoad = t
-	s.trace(now, "restore: reads a backup of %d bytes", b.Size)
+	s.trace(now, "restore: reading a backup of %d bytes", b.Size)
 	s.out.Loads = append(s.out.Loads, t)
 }
 
