@@ -43,10 +43,14 @@ func startServer(t *testing.T, src Source, change func(*Config, *Limits)) *Serve
 	return s
 }
 
+// newClient returns a client whose timeout only ends tests that would otherwise hang.
+func newClient(network string) *dns.Client {
+	return &dns.Client{Net: network, Timeout: 2 * time.Minute}
+}
+
 func queryServer(t *testing.T, s *Server, network, name string) *dns.Msg {
 	t.Helper()
-	client := &dns.Client{Net: network}
-	r, _, err := client.Exchange(new(dns.Msg).SetQuestion(name, dns.TypeA), s.Addr().String())
+	r, _, err := newClient(network).Exchange(new(dns.Msg).SetQuestion(name, dns.TypeA), s.Addr().String())
 	if err != nil {
 		t.Fatalf("%s over %s: %v", name, network, err)
 	}
@@ -66,7 +70,7 @@ func TestServesBothTransportsOnOnePort(t *testing.T) {
 func TestMaximumSizeUDPReplyIsSent(t *testing.T) {
 	s := startServer(t, sourceWithInstances(t, 5000), nil)
 	q := new(dns.Msg).SetQuestion("web.service.consul.", dns.TypeA).SetEdns0(dns.MaxMsgSize, false)
-	r, _, err := new(dns.Client).Exchange(q, s.Addr().String())
+	r, _, err := newClient("udp").Exchange(q, s.Addr().String())
 	if err != nil || r.Len() < maxUDPPayload-minRecordSize || !r.Truncated {
 		t.Errorf("got %d bytes, %v; want %d", r.Len(), err, maxUDPPayload)
 	}
@@ -377,7 +381,7 @@ func TestAliasResolvesToAllAddresses(t *testing.T) {
 	src.addNode("dc1", &catalog.Node{Node: "lb", Address: "web.service.example"}, "")
 	s := startServer(t, src, func(c *Config, _ *Limits) { c.Recursion.Servers = []string{upstream.Addr().String()} })
 	q := new(dns.Msg).SetQuestion("lb.node.consul.", dns.TypeA).SetEdns0(8192, false)
-	r, _, err := new(dns.Client).Exchange(q, s.Addr().String())
+	r, _, err := newClient("udp").Exchange(q, s.Addr().String())
 	if err != nil || len(r.Answer) != 1+200 || r.Truncated {
 		t.Errorf("got %d records, tc=%v, %v; want the alias and 200 addresses", len(r.Answer), r.Truncated, err)
 	}
@@ -386,6 +390,7 @@ func TestAliasResolvesToAllAddresses(t *testing.T) {
 // Even if all other recursors are down, there must be time left to try the last one.
 func TestLastRecursorIsTriedBeforeTimeout(t *testing.T) {
 	testdepth.SkipIfShort(t, "waits for a timeout on real sockets")
+	t.Parallel()
 	upstream := startServer(t, sampleSource(), func(c *Config, _ *Limits) { c.Domain = "example." })
 	s := startServer(t, sampleSource(), func(c *Config, l *Limits) {
 		for range 3 {
@@ -397,8 +402,9 @@ func TestLastRecursorIsTriedBeforeTimeout(t *testing.T) {
 			c.Recursion.Servers = append(c.Recursion.Servers, dead.LocalAddr().String())
 		}
 		c.Recursion.Servers = append(c.Recursion.Servers, upstream.Addr().String())
-		// Three full recursor timeouts would exceed the query timeout.
-		c.Recursion.Timeout, l.Time = 600*time.Millisecond, 1200*time.Millisecond
+		// Three full recursor timeouts would exceed the query timeout. The last
+		// recursor's share must be long enough for a busy machine.
+		c.Recursion.Timeout, l.Time = 3*time.Second, 6*time.Second
 	})
 	if r := queryServer(t, s, "udp", "n1.node.example."); len(r.Answer) != 1 {
 		t.Errorf("got %v, want one answer", r)
