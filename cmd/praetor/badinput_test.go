@@ -84,9 +84,11 @@ func TestAgentStartupErrors(t *testing.T) {
 	ips := reserveAddrs(t, 2)
 	running := startAgent(t, ips[0], "-server", "-bootstrap", "-node=holder", "-bind="+ips[0], "-client="+ips[0], "-data-dir="+usedDir).awaitReady()
 	copied := t.TempDir()
-	if err := os.CopyFS(copied, os.DirFS(usedDir)); err != nil {
-		t.Fatal(err)
-	}
+	running.stopAndRestart(func() { // a running agent renames files during the copy
+		if err := os.CopyFS(copied, os.DirFS(usedDir)); err != nil {
+			t.Fatal(err)
+		}
+	})
 	second := []string{"-server", "-node=second", "-bind=" + ips[1], "-client=" + ips[1]}
 	for _, tc := range []struct {
 		name string

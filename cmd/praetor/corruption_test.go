@@ -110,9 +110,7 @@ func TestServerRepairsTornLogTail(t *testing.T) {
 			if want := 50 - len(keyNamePattern.FindAll(c.lost, -1)); len(keys) != want {
 				t.Errorf("got %d keys, want %d", len(keys), want)
 			}
-			if !strings.Contains(p.out.String(), "repaired") {
-				t.Error("the repair was not logged")
-			}
+			p.awaitLog("repaired")
 			p.mustDo(200, "PUT", "/v1/kv/later", "after repair")
 			p.kill()
 			p.run()

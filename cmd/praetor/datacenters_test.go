@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// fastWANGossip speeds up WAN gossip.
-const fastWANGossip = `-hcl=gossip_wan { probe_interval = "200ms" probe_timeout = "100ms" gossip_interval = "50ms" suspicion_mult = 2 }`
+// fastWANGossip is like fastGossip, for the WAN pool.
+const fastWANGossip = `-hcl=gossip_wan { probe_interval = "200ms" probe_timeout = "100ms" gossip_interval = "50ms" suspicion_mult = 10 }`
 
 // Two datacenters join, separate and rejoin. Then one of them is lost permanently.
 func TestDatacenterJoinLeaveAndForceLeave(t *testing.T) {
@@ -51,7 +51,12 @@ func TestDatacenterJoinLeaveAndForceLeave(t *testing.T) {
 	if got := run("leave", "-wan"); !strings.Contains(got, "left the WAN pool") {
 		t.Errorf("leave -wan: %s", got)
 	}
-	expect("dc1\n", "catalog", "datacenters")
+	eventually(t, func() string {
+		if got := run("catalog", "datacenters"); got != "dc1\n" {
+			return "want only dc1, got " + got
+		}
+		return ""
+	})
 	expect("Successfully joined", "join", "-wan", ips[2])
 	expect("s4.dc2", "members", "-wan", "-status=alive")
 

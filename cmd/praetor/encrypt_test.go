@@ -22,14 +22,21 @@ func newGossipKey(t *testing.T) string {
 }
 
 // startThreeServers starts three servers with args and waits until each sees three live
-// members.
+// members in both pools. A key change covers only the members that a server knows.
 func startThreeServers(t *testing.T, args ...string) []*agentProcess {
 	t.Helper()
 	ps := startCluster(t, 3, args...)
 	for _, p := range ps {
 		p.awaitMemberCount(3)
+		p.awaitAllInWAN()
 	}
 	return ps
+}
+
+// awaitAllInWAN waits until the server sees all three servers alive in the WAN pool.
+func (p *agentProcess) awaitAllInWAN() {
+	p.t.Helper()
+	p.awaitMembers("?wan=1", api.MemberAlive, "s1.dc1", "s2.dc1", "s3.dc1")
 }
 
 // awaitMemberCount waits until the agent sees exactly n members, all of them alive.
@@ -54,9 +61,7 @@ func TestAgentWithWrongKeyCannotJoin(t *testing.T) {
 	t.Parallel()
 	key := newGossipKey(t)
 	server := startThreeServers(t, "-encrypt="+key)[0]
-	if !strings.Contains(server.out.String(), "Encrypted: true") {
-		t.Errorf("the banner does not report encryption:\n%s", server.out)
-	}
+	server.awaitLog("Encrypted: true")
 	for name, args := range map[string][]string{"another-key": {"-encrypt=" + newGossipKey(t)}, "no-key": nil} {
 		ip := reserveAddrs(t, 1)[0]
 		p := startAgent(t, ip, append([]string{"-node=" + name, "-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(),
@@ -68,11 +73,8 @@ func TestAgentWithWrongKeyCannotJoin(t *testing.T) {
 			t.Errorf("%s did not log the reason:\n%s", name, p.out)
 		}
 	}
-	for _, want := range []string{"different -encrypt key", "requires encryption"} {
-		if !strings.Contains(server.out.String(), want) {
-			t.Errorf("the server's log does not contain %q:\n%s", want, server.out)
-		}
-	}
+	server.awaitLog("different -encrypt key")
+	server.awaitLog("requires encryption")
 	server.awaitMemberCount(3)
 	if strings.Contains(server.out.String(), key) {
 		t.Error("the key is in the server's log")
@@ -135,9 +137,7 @@ func TestEnableEncryptionInRunningCluster(t *testing.T) {
 		}
 	}
 	for _, p := range ps {
-		if !strings.Contains(p.out.String(), "Encrypted: true") {
-			t.Errorf("%s is not encrypted at the end", p.ip)
-		}
+		p.awaitLog("Encrypted: true")
 		p.awaitPlaintext(false)
 	}
 }
@@ -159,9 +159,6 @@ func TestKeyRotationInRunningCluster(t *testing.T) {
 	ps := append(servers, startClient(t, servers[0].ip, "-encrypt="+old).awaitReady())
 	for _, p := range ps {
 		p.awaitMemberCount(4)
-	}
-	for _, p := range servers {
-		p.awaitMembers("?wan=1", api.MemberAlive, "s1.dc1", "s2.dc1", "s3.dc1")
 	}
 	for i := range 2 {
 		p, key := ps[(3+i)%4], newGossipKey(t)
@@ -231,8 +228,10 @@ func TestUnsafeKeyChangeIsRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	ps[2].run()
-	ps[2].awaitReady().awaitMemberCount(3)
-	ps[0].awaitMemberCount(3)
+	for _, p := range ps {
+		p.awaitReady().awaitMemberCount(3)
+		p.awaitAllInWAN()
+	}
 	checkRejected(ps[1], "-use="+key, "1/3 nodes", "s3: the key is not installed")
 	for _, step := range []string{"-install=" + key, "-use=" + key, "-remove=" + old} {
 		if out, code := ps[1].keyring(step); code != 0 {
@@ -253,8 +252,6 @@ func TestServerRejoinsAfterMissingKeyRotation(t *testing.T) {
 	ps := startThreeServers(t, "-config-file="+gossip, fastWANGossip, "-encrypt="+old)
 	// A key change covers the WAN pool too, so both pools must agree on which members
 	// are down.
-	awaitAllInWAN := func() { ps[0].awaitMembers("?wan=1", api.MemberAlive, "s1.dc1", "s2.dc1", "s3.dc1") }
-	awaitAllInWAN()
 	offline := ps[2]
 	offline.kill()
 	ps[0].awaitMembers("", api.MemberFailed, "s3")
@@ -276,7 +273,7 @@ func TestServerRejoinsAfterMissingKeyRotation(t *testing.T) {
 	for _, p := range ps {
 		p.awaitMemberCount(3)
 	}
-	awaitAllInWAN()
+	ps[0].awaitAllInWAN()
 	if out, code := ps[0].keyring("-remove=" + old); code != 0 {
 		t.Errorf("-remove with all members back: %s", out)
 	}

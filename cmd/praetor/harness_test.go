@@ -220,8 +220,10 @@ func (p *agentProcess) doWithTimeout(timeout time.Duration, method, path, body s
 var electionTests sync.Map
 
 // expectElections declares that t deliberately causes elections from now until it ends,
-// which allows mustDo to retry a request that fails for lack of a leader. In any other
-// test, such a failure reveals an unnecessary election.
+// which allows mustDo to retry a request that an election interrupts. In any other
+// test, such a failure reveals an unnecessary election. Servers started afterward have
+// the default election timeouts, so a busy machine may cause further elections. A test
+// whose steps cannot all be repeated must therefore pass slowElections.
 func expectElections(t testing.TB, reason string) {
 	t.Helper()
 	t.Log("elections are expected:", reason)
@@ -236,9 +238,11 @@ func electionsExpected(t testing.TB) bool {
 	return ok
 }
 
-// isNoLeaderError reports whether a request failed because there was no leader.
-func isNoLeaderError(status int, body string) bool {
-	return status == 500 && (strings.Contains(body, state.ErrNoLeader.Error()) || strings.Contains(body, state.ErrLeadershipLost.Error()))
+// isElectionError reports whether an election explains a failed request: there was no
+// leader, or the old leader stepped down or did not reply.
+func isElectionError(resp response) bool {
+	return resp.status == 500 && slices.ContainsFunc([]error{state.ErrNoLeader, state.ErrLeadershipLost, state.ErrTimeout},
+		func(err error) bool { return strings.Contains(resp.body, err.Error()) })
 }
 
 // mustDo is like do but fails the test unless the response has the given status.
@@ -249,7 +253,7 @@ func (p *agentProcess) mustDo(status int, method, path, body string) (resp respo
 		if resp, err = p.do(method, path, body); err != nil {
 			p.t.Fatalf("%s %s: %v", method, path, err)
 		}
-		if resp.status != status && electionsExpected(p.t) && isNoLeaderError(resp.status, resp.body) {
+		if resp.status != status && electionsExpected(p.t) && isElectionError(resp) {
 			return resp.body
 		}
 		return ""
@@ -376,8 +380,9 @@ func putValue(c *http.Client, ip, key, value string) error {
 // so that a busy test machine does not trigger an election.
 const slowElections = "-hcl=performance { raft_multiplier = 5 }"
 
-// fastGossip makes LAN gossip five times as fast as the default.
-const fastGossip = `{"gossip_lan": {"probe_interval": "200ms", "probe_timeout": "100ms", "gossip_interval": "40ms"}}`
+// fastGossip makes LAN gossip five times as fast as the default. A suspicion still lasts
+// two seconds, so that an agent on a busy machine has time to refute it.
+const fastGossip = `{"gossip_lan": {"probe_interval": "200ms", "probe_timeout": "100ms", "gossip_interval": "40ms", "suspicion_mult": 10}}`
 
 // lanGauge returns the value of a gauge for the agent's LAN gossip pool.
 func (p *agentProcess) lanGauge(name string) float64 {

@@ -38,6 +38,7 @@ func TestAcknowledgedWriteSurvivesDeletedLog(t *testing.T) {
 	ps := startCluster(t, 3)
 	first := awaitLeader(t, ps)
 	second, third := except(ps, first)[0], except(ps, first)[1]
+	awaitReplicated(first) // a server with an empty log does not campaign
 	third.kill()
 	first.mustDo(200, "PUT", "/v1/kv/precious", "x")
 	second.deleteLog()
@@ -63,7 +64,7 @@ func TestServerWithDeletedLogCatchesUp(t *testing.T) {
 	leader := awaitLeader(t, ps)
 	wiped, third := except(ps, leader)[0], except(ps, leader)[1]
 	leader.mustDo(200, "PUT", "/v1/kv/precious", "x")
-	third.awaitValue("precious", "x")
+	awaitReplicated(leader)
 	wiped.deleteLog()
 	wiped.run()
 	leader.awaitLog("which has lost entries that it had acknowledged")

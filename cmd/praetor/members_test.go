@@ -77,6 +77,9 @@ func TestMembersListsAllAgents(t *testing.T) {
 	}
 	// Programs that require a minimum Consul version read it from these two places. The
 	// members command shows the Praetor release instead.
+	for _, p := range ps { // the leader registers the servers after it is elected
+		client.awaitText("/v1/catalog/service/consul", `"`+p.ip+`"`)
+	}
 	self := getJSON[api.Self](client, "/v1/agent/self")
 	servers := getJSON[[]struct{ ServiceMeta map[string]string }](client, "/v1/catalog/service/consul")
 	if !strings.HasPrefix(self.Config.Version, "1.13.0+") || len(servers) != 3 || servers[0].ServiceMeta["version"] != self.Config.Version {
@@ -162,6 +165,7 @@ func TestEventsReachOnlyMatchingAgents(t *testing.T) {
 		return ""
 	})
 	forWeb := fire("-name=deploy", "-service=^web$", "-tag=v2", "1609030")
+	client.awaitText("/v1/event/list", forWeb) // gossip does not preserve the order of events
 	forAll := fire("-name=all")
 	for _, p := range append(slices.Clone(ps), client) {
 		eventually(t, func() string {
@@ -170,7 +174,7 @@ func TestEventsReachOnlyMatchingAgents(t *testing.T) {
 			}
 			return ""
 		})
-		e := received(p, "deploy") // it was fired first
+		e := received(p, "deploy")
 		switch {
 		case p != client && len(e) > 0:
 			t.Errorf("%s, which has no such service, received %v", p.ip, e)

@@ -18,7 +18,7 @@ import (
 // addServer starts an additional server that joins the cluster through seed.
 func addServer(t testing.TB, ip, name string, seed *agentProcess) *agentProcess {
 	t.Helper()
-	return startAgent(t, ip, "-server", "-node="+name, "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir(), "-retry-join="+seed.ip)
+	return startAgent(t, ip, "-server", "-node="+name, "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir(), "-retry-join="+seed.ip, slowElections)
 }
 
 // voters returns the names of the voters, as the process sees them.
@@ -142,7 +142,7 @@ func TestRollingRestart(t *testing.T) {
 func TestLeadershipIsTransferredUnderWrites(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "transfers leadership")
-	ps := startCluster(t, 3)
+	ps := startCluster(t, 3, slowElections) // a transfer fails after one election timeout
 	w := startWriter(ps)
 	for i := range rounds(3, 6) {
 		w.awaitWrites(t, 20)
@@ -163,7 +163,7 @@ func TestLeadershipIsTransferredUnderWrites(t *testing.T) {
 func TestMembershipChangesUnderWrites(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "the leader leaves")
-	ps := startCluster(t, 3)
+	ps := startCluster(t, 3, slowElections) // removing a peer twice is an error
 	ips := reserveAddrs(t, 2)
 	w := startWriter(ps)
 	ps[0].mustDo(200, "PUT", "/v1/operator/autopilot/configuration", `{"ServerStabilizationTime": "1s"}`)
@@ -209,7 +209,7 @@ func TestMembershipChangesUnderWrites(t *testing.T) {
 func TestNewServerReplacesDeadServer(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "kills a server that may be the leader")
-	ps := startCluster(t, 3)
+	ps := startCluster(t, 3, slowElections)
 	ps[0].mustDo(200, "PUT", "/v1/operator/autopilot/configuration", `{"ServerStabilizationTime": "1s"}`)
 	eventually(t, func() string {
 		if resp, err := ps[0].do("GET", "/v1/operator/autopilot/health", ""); err != nil || resp.status != 200 {
@@ -226,7 +226,9 @@ func TestNewServerReplacesDeadServer(t *testing.T) {
 		return ""
 	})
 	addServer(t, reserveAddrs(t, 1)[0], "s4", ps[0])
-	awaitVoters(t, ps[0], "s1", "s2", "s4")
+	for _, p := range ps[:2] { // each server reports the configuration in its own log
+		awaitVoters(t, p, "s1", "s2", "s4")
+	}
 	out, _, code := runCLI(t, "operator", "raft", "list-peers", "-http-addr="+ps[1].ip+":8500")
 	if code != 0 || strings.Count(out, "follower") != 2 || strings.Contains(out, "s3") {
 		t.Errorf("exit %d:\n%s", code, out)
@@ -284,6 +286,21 @@ func TestRestartFromSnapshot(t *testing.T) {
 func lastIndex(p *agentProcess) int {
 	n, _ := strconv.Atoi(getJSON[api.Self](p, "/v1/agent/self").Stats["raft"]["last_log_index"])
 	return n
+}
+
+// awaitReplicated waits until every follower has acknowledged the leader's current log.
+// An acknowledged write guarantees only that a quorum has it on disk.
+func awaitReplicated(leader *agentProcess) {
+	leader.t.Helper()
+	want := uint64(lastIndex(leader))
+	eventually(leader.t, func() string {
+		for _, s := range getJSON[api.RaftConfiguration](leader, "/v1/operator/raft/configuration").Servers {
+			if s.LastIndex < want {
+				return fmt.Sprintf("%s has the log up to %d, want %d", s.Node, s.LastIndex, want)
+			}
+		}
+		return ""
+	})
 }
 
 // TestRestoreIsAllOrNothing kills the leader with SIGKILL at various points during a

@@ -14,9 +14,10 @@ import (
 func TestRecoverFromOneSurvivingServer(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "kills every server")
-	ps := startCluster(t, 3)
+	ps := startCluster(t, 3, slowElections) // an election would abort the restore
 	survivor := ps[0]
 	dir := survivor.flagValue("data-dir")
+	ps[2].kill() // the survivor is now part of every quorum, so it must have the write
 	survivor.mustDo(200, "PUT", "/v1/kv/precious", "data")
 	if _, stderr, code := runCLI(t, "operator", "raft", "recover", "-yes", "-data-dir="+dir); code != 1 || !strings.Contains(stderr, "in use by another process") {
 		t.Errorf("while the server runs: exit %d: %s", code, stderr)

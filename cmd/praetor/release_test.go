@@ -216,9 +216,7 @@ func TestDowngradeToFirstReleaseFromBackup(t *testing.T) {
 	p.mustDo(200, "PUT", "/v1/kv/app/a", "kept")
 	saved := p.mustDo(200, "GET", "/v1/snapshot", "").body
 	p.mustDo(200, "PUT", "/v1/snapshot", saved)
-	if out := p.out.String(); !strings.Contains(out, "downgrading to an older level is no longer possible") {
-		t.Errorf("the log does not warn that downgrading is impossible:\n%s", out)
-	}
+	p.awaitLog("downgrading to an older level is no longer possible")
 	saved = p.mustDo(200, "GET", "/v1/snapshot?format=1", "").body
 	p.kill()
 	p.binary = oldBinary
@@ -251,7 +249,10 @@ func TestRollingUpgradeAndRollback(t *testing.T) {
 func testUpgradeAndRollback(t *testing.T, release string) {
 	oldBinary := releaseBinary(t, release)
 	key := "-encrypt=" + newGossipKey(t)
-	ps := startClusterWithBinary(t, oldBinary, 3, key)
+	// An election must not interrupt writeSampleData, which is not idempotent. The first
+	// release has no -hcl flag, so it needs the setting of slowElections in a file.
+	slow := "-config-file=" + putFile(t, t.TempDir(), "slow.json", `{"performance": {"raft_multiplier": 5}}`)
+	ps := startClusterWithBinary(t, oldBinary, 3, key, slow)
 	ip := reserveAddrs(t, 1)[0]
 	client := startProcess(t, &agentProcess{t: t, ip: ip, binary: oldBinary,
 		args: []string{key, "-node=c1", "-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(), "-retry-join=" + ps[0].ip}}).awaitReady()

@@ -40,9 +40,7 @@ func TestCommandReachesAnotherDatacenter(t *testing.T) {
 	client.mustDo(404, "GET", "/v1/kv/a", "")
 	mustRun(0, "w ", "catalog", "nodes", westFlag)
 	mustRun(0, "", "event", westFlag, "-name=deploy")
-	if resp := west.mustDo(200, "GET", "/v1/event/list?name=deploy", ""); resp.body == "[]" {
-		t.Error("the event did not reach the other datacenter")
-	}
+	west.awaitText("/v1/event/list", `"deploy"`)
 	mustRun(0, "w.west", "members", "-wan", "-check")
 
 	west.kill()

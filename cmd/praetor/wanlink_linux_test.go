@@ -93,7 +93,7 @@ func TestLinkBetweenDatacenters(t *testing.T) {
 	t.Parallel()
 	l, ips := newLAN(t, 2)
 	link, wan := newWANLink(t, l)
-	dir := configDirWith(t, map[string]string{"gossip.json": `{"gossip_wan": {"probe_interval": "500ms", "probe_timeout": "300ms", "suspicion_mult": 2}}`})
+	dir := configDirWith(t, map[string]string{"gossip.json": `{"gossip_wan": {"probe_interval": "500ms", "probe_timeout": "300ms", "suspicion_mult": 4}}`})
 	ps := make([]*agentProcess, 2)
 	for i := range ps {
 		ps[i] = startProcess(t, &agentProcess{t: t, ip: ips[i], wrapper: []string{"ip", "netns", "exec", l.host(i)}, args: []string{
