@@ -186,6 +186,8 @@ func TestOperatorSnapshotAndStatus(t *testing.T) {
 		if a == agents[2] {
 			lt, err := op.RaftLeaderTransfer("", nil)
 			expect(t, "RaftLeaderTransfer", lt != nil && lt.Success, err)
+			// The transfer does not wait for the third server to learn of the new leader.
+			eventually(t, "the cluster after the transfer", checkClusterReady)
 		}
 	})
 }

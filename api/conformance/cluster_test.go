@@ -60,7 +60,8 @@ func startCluster(dir string) error {
 		args := []string{"agent", "-node=" + name, "-bind=" + a.ip, "-client=" + a.ip,
 			"-data-dir=" + filepath.Join(dir, name), "-retry-join=" + subnet + "1", "-retry-interval=1s"}
 		if name != "client" {
-			args = append(args, "-server", "-bootstrap-expect=3")
+			// Consul's default timeouts keep a busy machine from triggering an election.
+			args = append(args, "-server", "-bootstrap-expect=3", "-hcl=performance { raft_multiplier = 5 }")
 		}
 		var err error
 		if a.log, err = os.Create(filepath.Join(dir, name+".log")); err != nil {
