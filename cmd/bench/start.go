@@ -154,13 +154,15 @@ func (c *cluster) startAgent(name string, server bool, flags ...string) error {
 	flag := func(name string, v any) string { return fmt.Sprintf("-%s=%v", name, v) }
 	args := []string{"agent", flag("bind", bindAddr), flag("client", bindAddr), "-serf-wan-port=-1", "-log-level=warn",
 		flag("http-port", ports[0]), flag("dns-port", ports[1]), flag("server-port", ports[2]), flag("serf-lan-port", ports[3])}
+	// Leave out the agent's own address: Consul stops retrying once it has joined itself.
+	args = append(args, c.joinFlags...)
 	if server {
 		args = append(args, "-server")
 		c.joinFlags = append(c.joinFlags, fmt.Sprintf("-retry-join=%s:%d", bindAddr, ports[3]))
 	}
 	args = append(append(args, c.flags...), flags...)
 	args = append(args, flag("node", name), flag("data-dir", filepath.Join(c.dir, name)), "-retry-interval=200ms")
-	p, err := spawn(filepath.Join(c.dir, name+".log"), c.program.binary, append(args, c.joinFlags...)...)
+	p, err := spawn(filepath.Join(c.dir, name+".log"), c.program.binary, args...)
 	if err != nil {
 		return err
 	}
