@@ -38,6 +38,7 @@ type driver struct {
 	nextID          server.RequestID
 	pending         map[server.RequestID]chan server.Response
 	shutdownWaiters []chan struct{} // blocked calls to prepareShutdown
+	lastWriteAt     time.Duration   // when the last write was submitted to the core
 }
 
 func newDriver(s *server.Server, lan *gossip.Pool, fail func(error), log *slog.Logger) *driver {
@@ -47,7 +48,7 @@ func newDriver(s *server.Server, lan *gossip.Pool, fail func(error), log *slog.L
 		loading: make(chan struct{}, 1),
 		metrics: new(telemetry.ServerMetrics),
 	}
-	d.Tick, d.Deadline, d.Flush = s.Tick, s.Deadline, d.applyEffects
+	d.Tick, d.Deadline, d.Flush, d.HoldUntil = s.Tick, s.Deadline, d.applyEffects, d.holdWritesUntil
 	d.suspend.reset(d.WallAndMonotonic())
 	return d
 }
@@ -137,14 +138,45 @@ func (d *driver) snapshotChunkRead(r raft.SnapshotRead, b []byte, last bool, err
 	d.Post(context.Background(), func(now time.Duration) { d.core.SnapshotData(now, r, b, last, err) })
 }
 
+// New writes are held back while at least holdThreshold writes are in flight, so a few
+// writers never wait for each other. After maxWriteHold they proceed anyway, so a write
+// does not wait twice for a slow disk or network.
+const (
+	holdThreshold = 4
+	maxWriteHold  = 5 * time.Millisecond
+)
+
+// holdWritesUntil returns when the next batch of writes may start. The writes of a batch
+// share one log record, one fsync and one message to each follower. Without the hold,
+// the loop keeps up with the HTTP handlers and replicates almost every write by itself.
+func (d *driver) holdWritesUntil() time.Duration {
+	if d.core.WritesInFlight() >= holdThreshold {
+		return d.lastWriteAt + maxWriteHold
+	}
+	return 0
+}
+
+// submitWrite submits cmd with the next batch and waits for the core's response.
+func (d *driver) submitWrite(ctx context.Context, cmd []byte) (server.Response, error) {
+	return d.roundTrip(ctx, d.PostBatched, func(now time.Duration, id server.RequestID) {
+		d.lastWriteAt = now
+		d.core.Submit(now, id, cmd)
+	})
+}
+
 // submitRequest calls submit on the event loop with a new request ID and waits for the
 // core's response.
 func (d *driver) submitRequest(ctx context.Context, submit func(now time.Duration, id server.RequestID)) (server.Response, error) {
+	return d.roundTrip(ctx, d.Post, submit)
+}
+
+// roundTrip implements submitRequest and submitWrite. post queues an event for the loop.
+func (d *driver) roundTrip(ctx context.Context, post func(context.Context, func(time.Duration)) error, submit func(now time.Duration, id server.RequestID)) (server.Response, error) {
 	if transport.Leaderless(ctx) {
 		return server.Response{}, state.ErrNoLeader
 	}
 	c := make(chan server.Response, 1)
-	err := d.Post(ctx, func(now time.Duration) {
+	err := post(ctx, func(now time.Duration) {
 		d.nextID++
 		d.pending[d.nextID] = c
 		submit(now, d.nextID)

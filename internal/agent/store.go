@@ -42,7 +42,7 @@ func (d *driver) Resumed() bool { return d.core.Resumed() }
 // Write implements api.Store.
 func (d *driver) Write(ctx context.Context, cmd []byte) (state.Result, error) {
 	start := time.Now()
-	resp, err := d.submitRequest(ctx, func(now time.Duration, id server.RequestID) { d.core.Submit(now, id, cmd) })
+	resp, err := d.submitWrite(ctx, cmd)
 	if err == nil {
 		d.metrics.RecordWrite(cmd, start, d.core.Status().Leading)
 	}

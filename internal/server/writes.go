@@ -85,6 +85,17 @@ func (s *Server) Submit(now time.Duration, id RequestID, cmd []byte) {
 	}
 }
 
+// WritesInFlight returns the number of uncommitted entries on the leader, and of
+// unanswered forwarded writes on any other server. It drops as soon as a message is
+// received, so a driver that holds new writes back can submit them before it calls
+// Effects. They then travel in the same message as the new commit index.
+func (s *Server) WritesInFlight() int {
+	if s.isLeader() {
+		return int(s.raft.LastIndex() - s.raft.Committed())
+	}
+	return len(s.writes.forwarded)
+}
+
 // addWrite adds a write to the table and dispatches it.
 func (s *Server) addWrite(now time.Duration, w *write) {
 	s.writes.all = append(s.writes.all, w)

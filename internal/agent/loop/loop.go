@@ -33,14 +33,21 @@ var ErrStopped = errors.New("the agent is stopping")
 // deadline passes, the loop calls Flush to apply the core's effects.
 type Loop struct {
 	Clock
-	inbox    chan func(now time.Duration)
+	inbox    chan event
+	batched  chan event              // see PostBatched
 	Tick     func(now time.Duration) // called when the core's deadline has passed
 	Deadline func() time.Duration    // returns the core's deadline
 	Flush    func(now time.Duration) // applies the core's effects; must not block
 	Done     chan struct{}           // closed when Run has returned
+
+	// HoldUntil returns the time before which no event from PostBatched may run. Only
+	// a loop that receives such events needs it.
+	HoldUntil func() time.Duration
 }
 
-// inboxSize limits the number of queued events. burstSize and burstTime limit how many
+type event = func(now time.Duration)
+
+// inboxSize limits the events in each queue. burstSize and burstTime limit how many
 // events run, and for how long, before effects are applied. Running events in bursts
 // allows their effects to be batched. Bursts are kept short so that slow events, such
 // as joins in a large pool, do not delay a leader's heartbeats.
@@ -52,7 +59,7 @@ const (
 
 // New returns a loop. Set Tick, Deadline and Flush before calling Run.
 func New(c Clock) *Loop {
-	return &Loop{Clock: c, inbox: make(chan func(time.Duration), inboxSize), Done: make(chan struct{})}
+	return &Loop{Clock: c, inbox: make(chan event, inboxSize), batched: make(chan event, inboxSize), Done: make(chan struct{})}
 }
 
 // Run processes events until ctx is canceled.
@@ -60,32 +67,47 @@ func (l *Loop) Run(ctx context.Context) {
 	defer close(l.Done)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	var held event       // the first event of the next batch
+	batched := l.batched // nil while an event is held, so that the others do not wake the loop
 	for {
 		select {
 		case f := <-l.inbox:
-			now := l.Now()
-			f(now)
-			l.runBurst(now + burstTime)
+			l.runBurst(f, l.inbox)
+		case held = <-batched:
+			batched = nil
 		case <-timer.C:
 		case <-ctx.Done():
 			return
+		}
+		if held != nil && l.HoldUntil() <= l.Now() {
+			l.runBurst(held, l.batched)
+			held, batched = nil, l.batched
 		}
 		now := l.Now()
 		if l.Deadline() <= now {
 			l.Tick(now)
 		}
 		l.Flush(now)
-		timer.Reset(max(0, l.Deadline()-l.Now()))
+		next := l.Deadline()
+		if held != nil {
+			next = min(next, l.HoldUntil())
+		}
+		timer.Reset(max(0, next-l.Now()))
 	}
 }
 
-// runBurst runs the events that are already queued. It starts no new event after
-// deadline.
-func (l *Loop) runBurst(deadline time.Duration) {
-	for n := 0; n < burstSize && l.Now() < deadline; n++ {
+// runBurst runs first, and then the events that are already in queue.
+func (l *Loop) runBurst(first event, queue <-chan event) {
+	start := l.Now()
+	first(start)
+	for range burstSize {
+		now := l.Now()
+		if now >= start+burstTime {
+			return
+		}
 		select {
-		case f := <-l.inbox:
-			f(l.Now())
+		case f := <-queue:
+			f(now)
 		default:
 			return
 		}
@@ -95,8 +117,19 @@ func (l *Loop) runBurst(deadline time.Duration) {
 // Post queues f, blocking while the inbox is full. It gives up if ctx is canceled or
 // the loop stops, and the error indicates which.
 func (l *Loop) Post(ctx context.Context, f func(now time.Duration)) error {
+	return l.post(ctx, l.inbox, f)
+}
+
+// PostBatched is like Post, but f waits until the time that HoldUntil returns, and then
+// runs in one burst with the other events that have accumulated. Batched events run in
+// order, but events from Post may overtake them.
+func (l *Loop) PostBatched(ctx context.Context, f func(now time.Duration)) error {
+	return l.post(ctx, l.batched, f)
+}
+
+func (l *Loop) post(ctx context.Context, queue chan<- event, f event) error {
 	select {
-	case l.inbox <- f:
+	case queue <- f:
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)

@@ -53,6 +53,7 @@ type link struct {
 	links *Links
 	to    raft.NodeID
 	queue chan server.PeerMessage
+	frame []byte // reused to encode each message
 }
 
 // Send queues a message. It never blocks.
@@ -167,10 +168,10 @@ func (l *link) connectAndSend(first server.PeerMessage) (next *server.PeerMessag
 // write sends m together with the messages that are already queued. It stops after about
 // 1 MiB, so that the caller renews the write deadline under sustained load.
 func (l *link) write(w *bufio.Writer, m server.PeerMessage) error {
-	var buf []byte
 	for written := 0; ; {
 		// Reserve four bytes for the frame's length prefix.
-		buf = server.AppendPeer(append(buf[:0], 0, 0, 0, 0), m.Body)
+		buf := server.AppendPeer(append(l.frame[:0], 0, 0, 0, 0), m.Body)
+		l.frame = buf
 		binary.BigEndian.PutUint32(buf, uint32(len(buf)-4))
 		if _, err := w.Write(buf); err != nil {
 			return err
