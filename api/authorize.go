@@ -61,7 +61,7 @@ func (a *API) checkPermission(c *call, w *radix.Waiter) (err error) {
 		return err
 	}
 	c.caller = caller
-	c.w.Header().Del(headerFiltered)
+	delete(c.w.Header(), headerFiltered)
 	if c.permission.requests == nil {
 		return nil
 	}

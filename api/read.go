@@ -214,10 +214,10 @@ func (a *API) waitTime(c *call) time.Duration {
 func (a *API) setReadHeaders(c *call, index uint64) {
 	knownLeader, age := a.cfg.Store.Contact()
 	h := c.w.Header()
-	h.Set("X-Consul-Index", strconv.FormatUint(max(index, 1), 10))
-	h.Set("X-Consul-Knownleader", strconv.FormatBool(knownLeader))
-	h.Set("X-Consul-Lastcontact", strconv.FormatInt(age.Milliseconds(), 10))
-	h.Set("X-Consul-Effective-Consistency", modeName(c.mode))
+	h["X-Consul-Index"] = []string{strconv.FormatUint(max(index, 1), 10)}
+	h["X-Consul-Knownleader"] = []string{strconv.FormatBool(knownLeader)}
+	h["X-Consul-Lastcontact"] = []string{strconv.FormatInt(age.Milliseconds(), 10)}
+	h["X-Consul-Effective-Consistency"] = []string{modeName(c.mode)}
 	if c.params.flag("cached") {
 		h.Set("X-Cache", "MISS")
 	}

@@ -29,14 +29,22 @@ func CredentialOf(r *http.Request) Credential {
 		secret = r.URL.Query().Get("token")
 	}
 	if secret == "" {
-		secret = r.Header.Get(headerToken)
+		secret = firstValue(r.Header, headerToken)
 	}
 	if secret == "" {
 		if scheme, rest, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
 			secret = rest
 		}
 	}
-	return Credential{strings.TrimSpace(secret), r.Header.Get(headerOrigin)}
+	return Credential{strings.TrimSpace(secret), firstValue(r.Header, headerOrigin)}
+}
+
+// firstValue is a faster h.Get for a name that is already in canonical form.
+func firstValue(h http.Header, name string) string {
+	if values := h[name]; len(values) > 0 {
+		return values[0]
+	}
+	return ""
 }
 
 // ForQuery returns the token that a prepared query runs with: the query's own token if

@@ -17,6 +17,7 @@
 //   - credential.go: passing secrets in requests and contexts
 //   - tokens.go: the agent's own tokens
 //   - guard.go: resolving a secret to a caller
+//   - memo.go: reusing resolved tokens until the ACL state changes
 //   - remote.go: resolving tokens through another agent
 //   - duties.go: creating the initial token and deleting expired tokens
 //   - replication.go: replicating from the primary datacenter

@@ -62,6 +62,7 @@ type Guard struct {
 
 	started       time.Time
 	caughtUpAt    atomic.Int64 // uptime at the start of the last successful CatchUp; 0 if none
+	memo          memo
 	remote        remoteTokens
 	setUpAccessor atomic.Value // accessor ID of the bootstrap token when SetUp last finished
 	saveMu        sync.Mutex   // held during SaveBootstrapToken
@@ -176,7 +177,7 @@ func (g *Guard) identify(ctx context.Context, secret, datacenter string, w *radi
 	}
 	age := g.stateAge()
 	s := g.Store.View().ACL
-	id, err := s.Resolve(secret, datacenter, g.Now(), w)
+	id, err := g.memo.resolve(s, secret, datacenter, g.Now(), w)
 	unknown := err != nil && s.TokenBySecret(secret, nil) == nil // the token may have just been created
 	// Catch up if the state is older than the TTL, or if the token is unknown and this
 	// datacenter stores global tokens.
@@ -184,7 +185,7 @@ func (g *Guard) identify(ctx context.Context, secret, datacenter string, w *radi
 		age = 0
 		_ = g.SetUp(ctx) // Run reports its errors
 		s = g.Store.View().ACL
-		id, err = s.Resolve(secret, datacenter, g.Now(), w)
+		id, err = g.memo.resolve(s, secret, datacenter, g.Now(), w)
 	}
 	if age == acl.UnknownAge {
 		return acl.Identity{}, 0, errNotCaughtUp

@@ -19,7 +19,7 @@ import (
 //
 // Unknown keywords are errors, because a misspelled deny rule would protect nothing.
 func Parse(from, text string) (*Ruleset, error) {
-	s := &Ruleset{From: from, Text: text, byLabel: map[Label]*Rule{}}
+	s := &Ruleset{From: from, Text: text, byResource: map[Resource]*ruleIndex{}}
 	text = strings.TrimPrefix(text, "\ufeff")
 	parse := hcl.Parse
 	if strings.HasPrefix(strings.TrimSpace(text), "{") {

@@ -102,38 +102,56 @@ type Ruleset struct {
 	// effect. Agents below command level 4 (see state.Level) cannot parse those parts.
 	Ignored []string `json:"-"`
 
-	rules         []*Rule // in source order
-	byLabel       map[Label]*Rule
-	prefixLengths []int    // sorted, without duplicates
-	keyBounds     []string // see keyBounds
+	rules      []*Rule // in source order
+	byResource map[Resource]*ruleIndex
+	keyBounds  []string // see keyBounds
+}
+
+// A ruleIndex holds the rules for one resource, by name.
+type ruleIndex struct {
+	exact, prefixes map[string]*Rule
+	prefixLengths   []int // sorted, without duplicates
 }
 
 // add adds a rule during parsing.
 func (s *Ruleset) add(l Label, a Access) {
 	l.Name = l.Resource.normalizeName(l.Name)
-	if old := s.byLabel[l]; old != nil {
+	index := s.byResource[l.Resource]
+	if index == nil {
+		index = &ruleIndex{exact: map[string]*Rule{}, prefixes: map[string]*Rule{}}
+		s.byResource[l.Resource] = index
+	}
+	byName := index.exact
+	if l.Prefix {
+		byName = index.prefixes
+	}
+	if old := byName[l.Name]; old != nil {
 		if a.overrides(old.Access) {
 			old.Access = a
 		}
 		return
 	}
 	r := &Rule{l, a, s.From}
-	s.rules, s.byLabel[l] = append(s.rules, r), r
-	if i, found := slices.BinarySearch(s.prefixLengths, len(l.Name)); l.Prefix && !found {
-		s.prefixLengths = slices.Insert(s.prefixLengths, i, len(l.Name))
+	s.rules, byName[l.Name] = append(s.rules, r), r
+	if i, found := slices.BinarySearch(index.prefixLengths, len(l.Name)); l.Prefix && !found {
+		index.prefixLengths = slices.Insert(index.prefixLengths, i, len(l.Name))
 	}
 }
 
 // bestMatch returns the most specific rule that covers all of l, or nil.
 func (s *Ruleset) bestMatch(l Label) *Rule {
-	if r := s.byLabel[l]; r != nil {
+	index := s.byResource[l.Resource]
+	if index == nil {
+		return nil
+	}
+	if r := index.exact[l.Name]; r != nil && !l.Prefix {
 		return r
 	}
-	for _, n := range slices.Backward(s.prefixLengths) {
+	for _, n := range slices.Backward(index.prefixLengths) {
 		if n > len(l.Name) {
 			continue
 		}
-		if r := s.byLabel[Label{l.Resource, true, l.Name[:n]}]; r != nil {
+		if r := index.prefixes[l.Name[:n]]; r != nil {
 			return r
 		}
 	}

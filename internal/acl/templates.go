@@ -84,7 +84,7 @@ func RulesForAllResources(a Access) string {
 // RecoveryIdentity returns the identity of acl.tokens.agent_recovery, which works without a
 // server.
 func RecoveryIdentity(node string) Identity {
-	s := &Ruleset{From: "acl.tokens.agent_recovery", byLabel: map[Label]*Rule{}}
+	s := &Ruleset{From: "acl.tokens.agent_recovery", byResource: map[Resource]*ruleIndex{}}
 	s.add(Label{Agent, false, node}, Write)
 	s.add(Label{Node, true, ""}, Read)
 	return Identity{Token: &Token{AccessorID: "agent-recovery:" + node, Local: true}, Rules: []*Ruleset{s}}

@@ -125,7 +125,7 @@ func (a *Agent) InternalToken() string {
 func (a *Agent) withUserTokens(h http.Handler) http.Handler {
 	return a.tokens.WithDefaultToken(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if a.checksTokens() {
-			w.Header().Set("X-Consul-Default-Acl-Policy", a.aclGuard.DefaultPolicy())
+			w.Header()["X-Consul-Default-Acl-Policy"] = []string{a.aclGuard.DefaultPolicy()}
 		}
 		h.ServeHTTP(w, r)
 	}))
