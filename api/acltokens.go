@@ -80,18 +80,23 @@ func (a *API) tokenList(c *call) (any, error) {
 	if a.lacksGlobalTokens() {
 		return nil, a.forwardToPrimary(c)
 	}
-	policy, role, method, service := c.params.text("policy"), c.params.text("role"), c.params.text("authmethod"), c.params.text("servicename")
-	if len(filterSlice([]string{policy, role, method, service}, func(s string) bool { return s != "" })) > 1 {
+	list := acl.All[*acl.Token]
+	filters := 0
+	for param, use := range map[string]acl.Use{"policy": acl.UsesPolicy, "role": acl.UsesRole, "authmethod": acl.UsesAuthMethod, "servicename": acl.UsesService} {
+		if name := c.params.text(param); name != "" {
+			list = func(s *acl.State, w *radix.Waiter) []*acl.Token { return s.TokensUsing(use, name, w) }
+			filters++
+		}
+	}
+	if filters > 1 {
 		return nil, errors.New("can only filter by one of policy, role, servicename and authmethod at a time")
 	}
 	return a.readACL(c, func(s *acl.State, w *radix.Waiter) any {
 		acl.All[*acl.Policy](s, w) // watch policies and roles: the response includes their names
 		acl.All[*acl.Role](s, w)
 		now, showSecrets := a.cfg.Now(), c.canReadSecrets()
-		return mapSlice(filterSlice(acl.All[*acl.Token](s, w), func(t *acl.Token) bool {
-			return !t.Expired(now) && (policy == "" || acl.HasLink(t.Policies, policy)) && (role == "" || acl.HasLink(t.Roles, role)) &&
-				(method == "" || strings.EqualFold(t.AuthMethod, method)) && (service == "" || t.HasService(service))
-		}), func(t *acl.Token) *acl.Token { return toAPIToken(s, t, showSecrets) })
+		live := filterSlice(list(s, w), func(t *acl.Token) bool { return !t.Expired(now) })
+		return mapSlice(live, func(t *acl.Token) *acl.Token { return toAPIToken(s, t, showSecrets) })
 	})
 }
 

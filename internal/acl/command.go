@@ -191,10 +191,10 @@ func (t *txn) delete(s *State, refs []Ref) error {
 				t.remove(RefOf(b))
 			}
 		}
-		for _, token := range All[*Token](s, nil) {
+		for _, token := range s.TokensUsing(UsesAuthMethod, method.Name, nil) {
 			// Replicated global tokens are left alone, because the primary datacenter
 			// owns them.
-			if strings.EqualFold(token.AuthMethod, method.Name) && (token.Local || !s.Copy.Tokens) {
+			if token.Local || !s.Copy.Tokens {
 				t.remove(RefOf(token))
 			}
 		}

@@ -130,13 +130,6 @@ func (g *Grants) allTemplatedPolicies() []TemplatedPolicy {
 	return all
 }
 
-// HasService reports whether the grants include the identity of the named service.
-func (g *Grants) HasService(name string) bool {
-	return slices.ContainsFunc(g.allTemplatedPolicies(), func(p TemplatedPolicy) bool {
-		return p.TemplateName == serviceTemplate && strings.EqualFold(p.TemplateVariables.Name, name)
-	})
-}
-
 func (g *Grants) compile() error {
 	g.generated = nil
 	for _, p := range g.allTemplatedPolicies() {

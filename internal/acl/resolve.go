@@ -66,9 +66,15 @@ func (s *State) ShadowWarningsFor(ref Ref, datacenter string) (warnings []string
 	case *Token:
 		tokens = append(tokens, r)
 	case *Role:
-		tokens = append([]*Token{{Grants: r.Grants}}, slices.DeleteFunc(All[*Token](s, nil), func(t *Token) bool { return !HasLink(t.Roles, r.ID) })...)
+		tokens = append([]*Token{{Grants: r.Grants}}, s.TokensUsing(UsesRole, r.ID, nil)...)
 	case *Policy:
-		tokens = slices.DeleteFunc(All[*Token](s, nil), func(t *Token) bool { return !slices.Contains(s.RulesOf(t, datacenter, nil), r.parsed) })
+		tokens = s.TokensUsing(UsesPolicy, r.ID, nil)
+		for _, role := range All[*Role](s, nil) {
+			if HasLink(role.Policies, r.ID) {
+				tokens = append(tokens, s.TokensUsing(UsesRole, role.ID, nil)...)
+			}
+		}
+		tokens = slices.DeleteFunc(tokens, func(t *Token) bool { return !slices.Contains(s.RulesOf(t, datacenter, nil), r.parsed) })
 	}
 	for _, t := range tokens[:min(len(tokens), maxTokensExamined)] {
 		warnings = append(warnings, ShadowWarnings(s.RulesOf(t, datacenter, nil))...)

@@ -48,7 +48,7 @@ func nameKey(k Kind, name string) string { return "name/" + string(k) + "/" + st
 // ID and under its secondary index keys:
 //
 //	row/policy/ID      name/policy/NAME
-//	row/token/ID       secret/DIGEST       expires/TIME/ID
+//	row/token/ID       secret/DIGEST       expires/TIME/ID     uses/USE/NAME/ID
 type State struct {
 	Header
 	rows radix.Tree[Row]

@@ -53,6 +53,37 @@ func encodeState(t testing.TB, s *State) []byte {
 	return b.Bytes()
 }
 
+func TestTokensUsingFollowsUpdates(t *testing.T) {
+	token := &Token{AccessorID: "u", SecretID: "u-secret", Grants: Grants{Policies: []Link{{Name: "keys"}}, ServiceIdentities: []ServiceIdentity{{ServiceName: "web"}}}}
+	s := mustApply(t, exampleState(t), Put(OpCreate, token))
+	check := func(want string) {
+		t.Helper()
+		loaded, err := Load(bytes.NewReader(encodeState(t, s)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, s := range []*State{s, loaded} {
+			got := ""
+			for _, tokens := range [][]*Token{
+				s.TokensUsing(UsesPolicy, "P", nil), s.TokensUsing(UsesRole, "r", nil), s.TokensUsing(UsesAuthMethod, "ci", nil),
+				s.TokensUsing(UsesService, "web", nil), s.TokensUsing(UsesService, "we", nil),
+			} {
+				for _, token := range tokens {
+					got += token.AccessorID
+				}
+				got += ";"
+			}
+			if got != want {
+				t.Errorf("tokens by use = %q, want %q", got, want)
+			}
+		}
+	}
+	check("u;t;l;u;;")
+	token.Grants, token.Roles = Grants{}, []Link{{ID: "r"}}
+	s = mustApply(t, s, Put(OpUpdate, token), Command{Op: OpDelete, Delete: []Ref{{"token", "l"}}})
+	check(";tu;;;;")
+}
+
 func TestSaveLoadRoundTrip(t *testing.T) {
 	before := encodeState(t, exampleState(t))
 	s, err := Load(bytes.NewReader(before))

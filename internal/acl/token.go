@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"praetor/internal/lib/radix"
 )
 
 // reservedPrefix is the prefix of the IDs of built-in rows.
@@ -55,7 +57,46 @@ func (t *Token) indexKeys() []string {
 	if !t.ExpirationTime.IsZero() {
 		keys = append(keys, fmt.Sprintf("%s%012d/%s", expiryPrefix, t.ExpirationTime.Unix(), t.AccessorID))
 	}
+	use := func(u Use, name string) { keys = append(keys, u.keyPrefix(name)+strings.ToLower(t.AccessorID)) }
+	for _, l := range t.Policies {
+		use(UsesPolicy, l.ID)
+	}
+	for _, l := range t.Roles {
+		use(UsesRole, l.ID)
+	}
+	if t.AuthMethod != "" {
+		use(UsesAuthMethod, t.AuthMethod)
+	}
+	for _, p := range t.allTemplatedPolicies() {
+		if p.TemplateName == serviceTemplate {
+			use(UsesService, p.TemplateVariables.Name)
+		}
+	}
 	return keys
+}
+
+// A Use is a way in which a token refers to something else. Tokens are indexed by each.
+type Use string
+
+// The uses. Policies and roles are identified by ID, and the others by name.
+const (
+	UsesPolicy     Use = "policy" // directly, not through a role
+	UsesRole       Use = "role"
+	UsesAuthMethod Use = "method"
+	UsesService    Use = "service" // a service identity
+)
+
+func (u Use) keyPrefix(name string) string {
+	return "uses/" + string(u) + "/" + radix.KeyPrefix(strings.ToLower(name))
+}
+
+// TokensUsing returns the tokens that refer to name, sorted by ID. The name is
+// case-insensitive. If w is not nil, it fires when the result changes.
+func (s *State) TokensUsing(u Use, name string, w *radix.Waiter) (tokens []*Token) {
+	for _, r := range s.rows.All(u.keyPrefix(name), w) {
+		tokens = append(tokens, r.(*Token))
+	}
+	return tokens
 }
 
 // expiryPrefix is the key prefix of the index that sorts tokens by expiration time.
