@@ -38,6 +38,9 @@ func (a *API) healthState(c *call) (any, error) {
 	if err := normalizeStatus(&c.pathArg); err != nil && c.pathArg != catalog.AnyState {
 		c.warn("unknown check state: expected any, passing, warning or critical")
 	}
+	if c.pathArg == catalog.AnyState && c.params.text("filter") == failingFilter {
+		return a.readChecks(c, "check state", failingChecks)
+	}
 	return a.readChecks(c, "check state", func(s *catalog.State, status string, w *radix.Waiter) ([]*catalog.Check, uint64) {
 		return s.ChecksWithMeta(status, ifAllVisible(c, c.params.nodeMeta(), acl.AllNodes, acl.AllServices), w)
 	})

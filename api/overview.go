@@ -1,8 +1,10 @@
 package api
 
 import (
+	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"praetor/catalog"
 	"praetor/internal/lib/radix"
@@ -128,6 +130,22 @@ func (a *API) nodeOverview(c *call) (any, error) {
 		}
 		return list, max(index, instancesIndex, checksIndex)
 	})
+}
+
+// failingFilter is the filter with which every page of the web UI watches
+// /v1/health/state/any. The UI uses that route because older datacenters also have it.
+const failingFilter = `Status != "passing"`
+
+// failingChecks returns the checks that match failingFilter, without visiting or
+// watching the passing ones.
+func failingChecks(s *catalog.State, _ string, w *radix.Waiter) ([]*catalog.Check, uint64) {
+	warning, warningIndex := s.ChecksInState(catalog.Warning, w)
+	critical, criticalIndex := s.ChecksInState(catalog.Critical, w)
+	checks := slices.Concat(warning, critical)
+	slices.SortFunc(checks, func(a, b *catalog.Check) int {
+		return cmp.Or(cmp.Compare(strings.ToLower(a.Node), strings.ToLower(b.Node)), cmp.Compare(a.CheckID, b.CheckID))
+	})
+	return checks, max(warningIndex, criticalIndex)
 }
 
 // countCheck increments the counter for the check's status.

@@ -12,6 +12,7 @@ import {summarize} from './summary.js'
 /** @typedef {import('./health.js').Check} Check */
 
 export const serversPath = '/v1/operator/autopilot/state'
+// Servers recognize this exact filter and skip the passing checks; see failingFilter in api/overview.go.
 export const failingPath = '/v1/health/state/any?stale&filter=' + encodeURIComponent('Status != "passing"')
 export const usagePath = '/v1/operator/usage?stale'
 export const datacentersPath = '/v1/catalog/datacenters'
