@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"praetor/api"
-	"praetor/internal/roster"
-	"praetor/swim"
 )
 
 // serverHealthTimeout limits how long metrics collection waits for the leader to report
@@ -21,18 +19,9 @@ func (a agentAPI) addClusterMetrics(m *api.Metrics) {
 	gauge := func(name string, v int) {
 		m.Gauges = append(m.Gauges, api.Gauge{Name: name, Value: float64(v), Labels: labels})
 	}
-	servers, clients := 0, 0
-	for _, member := range a.lan.Members() {
-		switch {
-		case member.State != swim.Alive && member.State != swim.Suspect:
-		case roster.ParseAgent(member).Server:
-			servers++
-		default:
-			clients++
-		}
-	}
-	gauge("consul.members.servers", servers)
-	gauge("consul.members.clients", clients)
+	members := a.lan.Counts()
+	gauge("consul.members.servers", members.LiveServers)
+	gauge("consul.members.clients", members.Live-members.LiveServers)
 
 	if a.server.driver.caughtUp() { // zeros would look like lost data
 		v := a.server.driver.core.View()

@@ -6,7 +6,9 @@ import (
 	"maps"
 	"net/netip"
 	"runtime"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"praetor/api"
@@ -62,11 +64,11 @@ func poolGauges(p *gossip.Pool, name string) []api.Gauge {
 	if err != nil {
 		return nil // the agent is stopping
 	}
-	alive, all := countMembers(p.Members())
+	counts := p.Counts()
 	pool := map[string]string{"pool": name}
 	return append(telemetry.GossipGauges(name, st, p.Guard.Dropped()),
-		api.Gauge{Name: "consul.gossip.members", Value: float64(all), Labels: pool},
-		api.Gauge{Name: "consul.gossip.members_alive", Value: float64(alive), Labels: pool})
+		api.Gauge{Name: "consul.gossip.members", Value: float64(counts.All), Labels: pool},
+		api.Gauge{Name: "consul.gossip.members_alive", Value: float64(counts.Live), Labels: pool})
 }
 
 // Self implements api.Agent.
@@ -84,10 +86,9 @@ func (a agentAPI) Self() api.Self {
 	if coord, ok, err := a.lan.Coordinate(context.Background()); ok && err == nil {
 		self.Coord = &coord
 	}
-	for _, m := range a.lan.Members() {
-		if m.Name == c.Node.Name {
-			self.Member = apiMember(m)
-		}
+	members := a.lan.Members()
+	if i, ok := slices.BinarySearchFunc(members, c.Node.Name, func(m swim.Member, name string) int { return strings.Compare(m.Name, name) }); ok {
+		self.Member = apiMember(members[i])
 	}
 	return self
 }
@@ -179,27 +180,12 @@ func (a agentAPI) stats() map[string]map[string]string {
 
 // poolStats returns the stats section for a gossip pool.
 func poolStats(p *gossip.Pool) map[string]string {
-	members := p.Members()
-	alive, all := countMembers(members)
-	byState := map[swim.State]int{}
-	for _, m := range members {
-		byState[m.State]++
-	}
+	c := p.Counts()
 	return map[string]string{
-		"failed": strconv.Itoa(byState[swim.Dead]), "left": strconv.Itoa(byState[swim.Left]),
-		"members": strconv.Itoa(all), "alive": strconv.Itoa(alive), "failed_or_left": strconv.Itoa(all - alive),
+		"failed": strconv.Itoa(c.Dead), "left": strconv.Itoa(c.Left),
+		"members": strconv.Itoa(c.All), "alive": strconv.Itoa(c.Live), "failed_or_left": strconv.Itoa(c.All - c.Live),
 		"encrypted": strconv.FormatBool(p.Guard.Encrypts()),
 	}
-}
-
-// countMembers returns the number of live members and the total.
-func countMembers(ms []swim.Member) (alive, all int) {
-	for _, m := range ms {
-		if m.State.Live() {
-			alive++
-		}
-	}
-	return alive, len(ms)
 }
 
 // raftState returns Consul's name for a role, which scripts match on.

@@ -32,9 +32,9 @@ func (s *Server) markAllDirty() {
 	for _, m := range s.Pool.Members() {
 		s.duties.dirty[m.Name] = true
 	}
-	checks, _ := s.machine.View.Catalog.ChecksInState(catalog.AnyState, nil)
-	for _, c := range checks {
-		if c.CheckID == catalog.SerfHealth {
+	nodes, _ := s.machine.View.Catalog.Nodes(nil)
+	for _, n := range nodes {
+		if c := s.serfHealth(n.Node); c != nil {
 			s.duties.dirty[c.Node] = true
 		}
 	}

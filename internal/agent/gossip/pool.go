@@ -44,6 +44,7 @@ type Pool struct {
 	leaving []chan struct{}
 
 	members atomic.Pointer[[]swim.Member]
+	counts  atomic.Pointer[Counts]
 	changed chan struct{} // signaled when the members change
 
 	self   swim.Member // this agent as a member
@@ -102,7 +103,8 @@ func (p *Pool) Run(ctx context.Context) {
 	wg.Wait()
 }
 
-// Members returns this agent's view of the members, excluding pruned ones.
+// Members returns this agent's view of the members, sorted by name and excluding pruned
+// ones.
 func (p *Pool) Members() []swim.Member { return *p.members.Load() }
 
 // LatestMembers is like Members, but returns the latest state of each member, including
@@ -227,6 +229,7 @@ func (p *Pool) publishMembers() {
 	all := p.core.Members()
 	listed := slices.DeleteFunc(slices.Clone(all), func(m swim.Member) bool { return m.State == swim.Pruned })
 	p.members.Store(&listed)
+	p.counts.Store(countMembers(listed))
 	if p.events.OnChange != nil {
 		p.events.OnChange(all)
 	}
