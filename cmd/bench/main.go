@@ -24,6 +24,7 @@ type bench struct {
 	valueSize int // value size in bytes, for -only large
 	services  int // for -only services
 	agents    int // for -only storm
+	scaleSize int // for -only scale
 	rounds    int
 	durations phaseDurations
 	idleTime  time.Duration // idle time after the soak test
@@ -82,7 +83,7 @@ func parseFlags() (*bench, options) {
 	flag.StringVar(&o.roles, "targets", strings.Join(defaultRoles, ","), "measure at these `AGENTS` of a started cluster: leader, follower, client, cached (a client with dns_config.use_cache; DNS only)")
 	flag.StringVar(&bindAddr, "bind", bindAddr, "loopback `ADDRESS` on which started programs listen")
 	flag.BoolVar(&o.bare, "bare", false, "measure bare net/http and miekg/dns handlers too")
-	flag.StringVar(&o.only, "only", "", "run only these `WORKLOADS`, separated by commas; default: all except waiters, soak, large, services and storm")
+	flag.StringVar(&o.only, "only", "", "run only these `WORKLOADS`, separated by commas; default: all except waiters, soak, large, scale, services and storm")
 	flag.BoolVar(&o.asJSON, "json", false, "print JSON; times are in microseconds")
 	flag.IntVar(&b.conns, "conns", 64, "number of concurrent connections")
 	flag.IntVar(&b.watchers, "watchers", 5000, "number of watchers in the fanout workload")
@@ -90,6 +91,7 @@ func parseFlags() (*bench, options) {
 	flag.IntVar(&b.keys, "keys", 1_000_000, "number of keys in the large workload")
 	flag.IntVar(&b.valueSize, "value", 100, "value size in bytes in the large workload")
 	flag.IntVar(&b.services, "services", 8000, "number of services in the services workload")
+	flag.IntVar(&b.scaleSize, "size", 20000, "number of keys at the start of the scale workload; nodes, sessions and watchers are in proportion")
 	flag.IntVar(&b.agents, "agents", 5000, "number of agents in the storm workload")
 	flag.IntVar(&b.rounds, "rounds", 1, "number of times to measure each target")
 	flag.DurationVar(&b.durations.warmup, "warmup", 2*time.Second, "warm-up time before each measurement")
@@ -117,6 +119,7 @@ func usage() {
 	fmt.Fprint(flag.CommandLine.Output(), "  waiters            memory and goroutines of -n blocking queries, and their effect on writes\n"+
 		"  soak               short-lived clients that watch, write and register, for the duration set by -for\n"+
 		"  large              save, delete and restore -keys keys and copy them to a new server, under write load\n"+
+		"  scale              cost of requests with small results, before and after the state grows tenfold from -size keys\n"+
 		"  services           register -services services, each with a check, on one agent\n"+
 		"  storm              restart -agents simulated agents simultaneously, under write load\n\n"+
 		"  bench -start                       run the default workloads on a new cluster\n"+

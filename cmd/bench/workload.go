@@ -68,6 +68,7 @@ var customWorkloads = map[string]func(ctx context.Context, b *bench) error{
 	"waiters":  runWaiters,
 	"soak":     runSoak,
 	"large":    runLarge,
+	"scale":    runScale,
 	"services": runServices,
 	"storm":    runStorm,
 }
