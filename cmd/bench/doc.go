@@ -13,7 +13,7 @@
 //	go run ./cmd/bench -start -only waiters -n 50000
 //	go run ./cmd/bench -start -only soak -for 10m -rest 17m
 //	go run ./cmd/bench -start -only large
-//	go run ./cmd/bench -start -only scale -size 20000
+//	go run ./cmd/bench -start -only scale -size 10000
 //	go run ./cmd/bench -start -only services -services 8000
 //	go run ./cmd/bench -start -only storm -agents 5000
 //

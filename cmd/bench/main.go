@@ -91,7 +91,7 @@ func parseFlags() (*bench, options) {
 	flag.IntVar(&b.keys, "keys", 1_000_000, "number of keys in the large workload")
 	flag.IntVar(&b.valueSize, "value", 100, "value size in bytes in the large workload")
 	flag.IntVar(&b.services, "services", 8000, "number of services in the services workload")
-	flag.IntVar(&b.scaleSize, "size", 20000, "number of keys at the start of the scale workload; nodes, sessions and watchers are in proportion")
+	flag.IntVar(&b.scaleSize, "size", 10000, "number of keys at the start of the scale workload; nodes, sessions and watchers are in proportion")
 	flag.IntVar(&b.agents, "agents", 5000, "number of agents in the storm workload")
 	flag.IntVar(&b.rounds, "rounds", 1, "number of times to measure each target")
 	flag.DurationVar(&b.durations.warmup, "warmup", 2*time.Second, "warm-up time before each measurement")
