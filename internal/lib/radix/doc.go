@@ -38,7 +38,7 @@
 // descendants of a node from an earlier transaction are also from earlier transactions,
 // so DeletePrefix can remove them in one step. Transactions on a tree must be
 // sequential: if two start from the same version, only one may be committed and
-// notified.
+// notified. To create a large tree from sorted keys, use a [Builder] instead.
 //
 // # Finding changes
 //
