@@ -58,6 +58,7 @@ func (a *API) kvList(c *call) (any, error) {
 // readKeyPage returns the first limit names or entries of a listing, or all of them if
 // limit is 0.
 func readKeyPage(s *kv.State, l kv.Listing, namesOnly bool, limit uint64) (page keyPage) {
+	l.NamesOnly = namesOnly
 	for name, e := range s.Scan(l) {
 		switch {
 		case limit > 0 && uint64(len(page.names)+len(page.entries)) == limit:

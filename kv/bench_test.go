@@ -1,8 +1,11 @@
 package kv
 
 import (
+	"bytes"
 	"fmt"
+	"runtime"
 	"testing"
+	"time"
 )
 
 // BenchmarkSet writes one key in its own transaction, among 1,000 others.
@@ -105,8 +108,8 @@ func BenchmarkListAmongTombstones(b *testing.B) {
 		return index
 	}
 	scan := func(prefix string) (index uint64) {
-		for _, e := range s.entries.All(prefix, nil) {
-			index = max(index, e.ModifyIndex)
+		for _, r := range s.entries.All(prefix, nil) {
+			index = max(index, r.modifyIndex())
 		}
 		for _, tomb := range s.deleted.tombs.All(prefix, nil) {
 			index = max(index, tomb)
@@ -169,4 +172,41 @@ func BenchmarkDestroy(b *testing.B) {
 		apply(txn, locks+2, Command{Op: OpSessionDestroy, Session: "s"})
 		txn.Commit()
 	}
+}
+
+// BenchmarkLargeState loads 200,000 keys with 100-byte values, and reports the heap
+// that each key takes and the time of one garbage collection.
+func BenchmarkLargeState(b *testing.B) {
+	const keys = 200_000
+	txn := New().Txn()
+	for i := range uint64(keys) {
+		if _, err := txn.Apply(i+1, Command{Op: OpSet, Key: fmt.Sprintf("bench/large/%09d", i), Value: make([]byte, 100)}); err != nil {
+			b.Fatal(err)
+		}
+	}
+	var saved bytes.Buffer
+	if err := txn.Commit().Save(&saved); err != nil {
+		b.Fatal(err)
+	}
+	heapBytes := func() float64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return float64(m.HeapAlloc)
+	}
+	before := heapBytes()
+	var s *State
+	b.ReportAllocs()
+	for b.Loop() {
+		var err error
+		if s, err = LoadKeys(bytes.NewReader(saved.Bytes()), 10_000_000); err != nil {
+			b.Fatal(err)
+		}
+	}
+	b.ReportMetric((heapBytes()-before)/keys, "B/key")
+	start := time.Now()
+	runtime.GC()
+	b.ReportMetric(float64(time.Since(start).Microseconds()), "µs/GC")
+	runtime.KeepAlive(s)
+	runtime.KeepAlive(saved)
 }

@@ -34,12 +34,15 @@ func (s *State) Changes(prefix string, since uint64, w *radix.Waiter) (Changes, 
 		return c, index
 	}
 	index := since
-	for _, e := range s.entries.Since(since, prefix, w) {
+	for key, r := range s.entries.Since(since, prefix, w) {
+		if r.modifyIndex() <= since {
+			continue
+		}
+		e := new(r.entry(key))
 		index = max(index, e.ModifyIndex)
-		switch {
-		case e.CreateIndex > since:
+		if e.CreateIndex > since {
 			c.Added = append(c.Added, e)
-		case e.ModifyIndex > since:
+		} else {
 			c.Updated = append(c.Updated, e)
 		}
 	}

@@ -37,7 +37,7 @@ func (s *State) checkInvariants(t *testing.T) {
 func (s *State) checkLocks(t *testing.T) {
 	t.Helper()
 	held := 0
-	for key, e := range s.entries.All("", nil) {
+	for key, e := range s.Scan(Listing{}) {
 		if e.Session == "" {
 			continue
 		}

@@ -11,8 +11,8 @@ import (
 )
 
 // Entry is a key with its value and metadata. Its JSON form matches Consul's KV API
-// (Value in base64). Entries are shared by all readers of a State and must not be
-// modified.
+// (Value in base64). The Value of an entry from a State is shared by all readers and
+// must not be modified.
 type Entry struct {
 	LockIndex   uint64 // number of times the lock went from free to held
 	Key         string

@@ -16,7 +16,7 @@ func Import(entries []*Entry) (*State, error) {
 			return nil, fmt.Errorf("kv: %w: key %q is locked", ErrInvalid, abbreviate(e.Key))
 		}
 		t.setTimestamp(e.ModifyIndex)
-		t.entries.Insert(e.Key, e)
+		t.entries.Insert(e.Key, newRecord(e))
 	}
 	return t.Commit(), nil
 }

@@ -17,6 +17,8 @@ type Listing struct {
 	After string
 	// Visible, if not nil, hides keys. A folder is visible if any key in it is.
 	Visible Visibility
+	// NamesOnly makes Scan yield nil entries, which saves decoding them.
+	NamesOnly bool
 }
 
 // A Visibility reports whether a reader may see key. The same must hold for every key
@@ -33,7 +35,7 @@ func (s *State) Scan(l Listing) iter.Seq2[string, *Entry] {
 		for from, more := l.start(); more; more = from != "" {
 			rest := s.entries.Range(from, end)
 			from = "" // stop, unless the loop sets a position to seek to
-			for key, e := range rest {
+			for key, r := range rest {
 				if l.Visible != nil {
 					if visible, until := l.Visible(key); !visible {
 						from = until
@@ -41,6 +43,10 @@ func (s *State) Scan(l Listing) iter.Seq2[string, *Entry] {
 					}
 				}
 				name, isFolder := l.nameOf(key)
+				var e *Entry
+				if !l.NamesOnly {
+					e = new(r.entry(key))
+				}
 				if !yield(name, e) {
 					return
 				}
@@ -83,7 +89,7 @@ func (s *State) Hides(prefix string, visible Visibility) bool {
 		ok, until := visible(key)
 		return !ok, until
 	}
-	for range s.Scan(Listing{Prefix: prefix, Visible: hidden}) {
+	for range s.Scan(Listing{Prefix: prefix, Visible: hidden, NamesOnly: true}) {
 		return true
 	}
 	return false
@@ -93,7 +99,7 @@ func (s *State) Hides(prefix string, visible Visibility) bool {
 // visiting every key.
 func (s *State) PrefixIndex(prefix string, w *radix.Waiter) uint64 {
 	s.entries.All(prefix, w) // registers w
-	return s.newest(prefix, entryTimestamp)
+	return s.newest(prefix, record.modifyIndex)
 }
 
 // newest returns the index of the newest entry or tombstone under prefix, or the floor
@@ -104,7 +110,7 @@ func (s *State) PrefixIndex(prefix string, w *radix.Waiter) uint64 {
 // Searching one tree after the other would therefore be slow after many deletions or
 // re-creations. Instead, both are searched within a window that starts at the last
 // change and doubles until it contains a result.
-func (s *State) newest(prefix string, ofEntry func(*Entry) uint64) uint64 {
+func (s *State) newest(prefix string, ofEntry func(record) uint64) uint64 {
 	last := s.entries.LastTouched(prefix)
 	for window := uint64(15); ; window = 2*window + 1 {
 		oldest := last - min(window, last)
@@ -114,6 +120,3 @@ func (s *State) newest(prefix string, ofEntry func(*Entry) uint64) uint64 {
 		}
 	}
 }
-
-// entryTimestamp returns an entry's timestamp in the radix tree.
-func entryTimestamp(e *Entry) uint64 { return e.ModifyIndex }

@@ -45,7 +45,7 @@ func TestScanMatchesFilteredList(t *testing.T) {
 		}
 		for range 20 {
 			hidden := randomKey(rng)
-			l := Listing{part(), []string{"", "/", "b", "/a"}[rng.IntN(4)], part(), hidePrefix(hidden, new(int))}
+			l := Listing{Prefix: part(), Separator: []string{"", "/", "b", "/a"}[rng.IntN(4)], After: part(), Visible: hidePrefix(hidden, new(int))}
 			entries, wantIndex := s.List(l.Prefix, nil)
 			var want []string
 			wantHides := false
@@ -121,7 +121,7 @@ func TestPrefixIndexVisitsFewEntries(t *testing.T) {
 		s.apply(step.op, step.every)
 		for how, state := range map[string]*State{"applied": s.State, "loaded": reload(t, s.State)} {
 			visited := 0
-			got := state.newest("f/", func(e *Entry) uint64 { visited++; return e.ModifyIndex })
+			got := state.newest("f/", func(r record) uint64 { visited++; return r.modifyIndex() })
 			if _, want := state.List("f/", nil); got != want || visited > 100 {
 				t.Errorf("%s, %s: index %d after visiting %d entries, want %d after at most 100", step.name, how, got, visited, want)
 			}

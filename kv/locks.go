@@ -54,7 +54,7 @@ func (t *Txn) acquire(index uint64, c Command) (bool, error) {
 		return false, nil
 	}
 	e := &Entry{Key: c.Key, Value: c.Value, Flags: c.Flags, Session: c.Session, LockIndex: 1, CreateIndex: index}
-	if old, ok := t.entries.Get(c.Key); ok {
+	if old, ok := t.lookup(c.Key); ok {
 		switch old.Session {
 		case "":
 			e.LockIndex = old.LockIndex + 1
@@ -72,7 +72,7 @@ func (t *Txn) acquire(index uint64, c Command) (bool, error) {
 
 // release writes the key and releases its lock, if the session holds it.
 func (t *Txn) release(index uint64, c Command) bool {
-	old, ok := t.entries.Get(c.Key)
+	old, ok := t.lookup(c.Key)
 	if !ok || old.Session != c.Session {
 		rejectsRelease.Hit()
 		return false
@@ -160,8 +160,7 @@ func (t *Txn) Destroy(index uint64, id string) {
 			deletesWithSession.Hit()
 			t.remove(index, key)
 		} else {
-			e, _ := t.entries.Get(key)
-			unlocked := *e
+			unlocked, _ := t.lookup(key)
 			unlocked.Session = ""
 			t.put(index, &unlocked)
 		}

@@ -273,7 +273,7 @@ func TestSessionsMatchReferenceImplementation(t *testing.T) {
 func compareLocks(t *testing.T, index uint64, s *State, n *referenceLocks) {
 	t.Helper()
 	got := map[string]Entry{}
-	for key, e := range s.entries.All("", nil) {
+	for key, e := range s.Scan(Listing{}) {
 		got[key] = *e
 	}
 	delays := map[string]Delay{}

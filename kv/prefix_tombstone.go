@@ -15,7 +15,7 @@ import (
 // one.
 type prefixTombstone struct {
 	index uint64
-	keys  radix.Tree[*Entry]
+	keys  radix.Tree[record]
 
 	// A tombstone needs only the key, so Compact frees the entries, in key order.
 	nextToFree   string // the first key that still has its entry
@@ -67,7 +67,7 @@ func mergeSorted(a, b iter.Seq2[string, uint64]) iter.Seq2[string, uint64] {
 // some of the deleted keys.
 type prefixTombstoneTxn struct {
 	prefixTombstone
-	txn radix.Txn[*Entry] // the transaction on prefixTombstone.keys
+	txn radix.Txn[record] // the transaction on prefixTombstone.keys
 }
 
 func openPrefixTombstones(prefixes []prefixTombstone) (txns []*prefixTombstoneTxn) {
@@ -89,7 +89,7 @@ func commitPrefixTombstones(txns []*prefixTombstoneTxn) (prefixes []prefixTombst
 // addPrefixTombstone adds a prefixTombstone for keys that were deleted at index. It
 // returns false if the caller must create individual tombstones instead, because there
 // are too few keys or too many prefix tombstones.
-func (t *tombstonesTxn) addPrefixTombstone(index uint64, keys radix.Tree[*Entry]) bool {
+func (t *tombstonesTxn) addPrefixTombstone(index uint64, keys radix.Tree[record]) bool {
 	if keys.Len() < minPrefixTombstoneKeys || len(t.prefixes) >= maxPrefixTombstones {
 		return false
 	}
@@ -116,11 +116,11 @@ func (r *tombstoneRun) add(t *tombstonesTxn, key string, index uint64) {
 // flush stores the run in t and resets it.
 func (r *tombstoneRun) flush(t *tombstonesTxn) {
 	if len(r.keys) >= minPrefixTombstoneKeys {
-		txn := radix.New[*Entry]().Txn()
+		var keys radix.Builder[record]
 		for _, key := range r.keys {
-			txn.Insert(key, nil)
+			keys.Add(key, nil)
 		}
-		if t.addPrefixTombstone(r.index, txn.Commit()) {
+		if t.addPrefixTombstone(r.index, keys.Build(r.index)) {
 			t.prefixes[len(t.prefixes)-1].entriesFreed = true
 			// The prefix tombstone covers the keys, so the loop below must not insert
 			// them.

@@ -7,7 +7,7 @@ package kv
 func (t *Txn) Replace(index uint64, saved *State) {
 	var removed []string
 	for key := range t.entries.All("") {
-		if e, _ := saved.Get(key, nil); e == nil {
+		if _, ok := saved.entries.Get(key, nil); !ok {
 			removed = append(removed, key)
 		}
 	}
@@ -15,10 +15,10 @@ func (t *Txn) Replace(index uint64, saved *State) {
 		t.remove(index, key)
 	}
 	t.replaceSessions(index, saved)
-	for key, e := range saved.entries.All("", nil) {
-		restored := *e
+	for key, r := range saved.entries.All("", nil) {
+		restored := r.entry(key)
 		restored.CreateIndex = index
-		if old, ok := t.entries.Get(key); ok {
+		if old, ok := t.lookup(key); ok {
 			restored.CreateIndex = old.CreateIndex
 		}
 		t.put(index, &restored)

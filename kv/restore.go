@@ -34,10 +34,10 @@ func (s *State) Merge(index uint64, saved *State, report func(key, reason string
 	t := s.beginRestore(index, saved, report)
 	keep := func(e *Entry, reason string) {
 		old := t.Get(e.Key)
-		if old == e {
+		if old != nil && old.ModifyIndex == e.ModifyIndex { // already kept; the saved keys are newer
 			return
 		}
-		t.entries.Insert(e.Key, e)
+		t.entries.Insert(e.Key, newRecord(e))
 		if old == nil || old.Flags != e.Flags || !bytes.Equal(old.Value, e.Value) || saved.holder(e.Key) != e.Session {
 			report(e.Key, reason)
 		}
@@ -78,7 +78,7 @@ func (s *State) beginRestore(index uint64, saved *State, report func(key, reason
 		}
 		unlocked := *t.Get(key)
 		unlocked.Session = ""
-		t.entries.Insert(key, &unlocked)
+		t.entries.Insert(key, newRecord(&unlocked))
 	}
 	return t
 }
@@ -99,7 +99,7 @@ func (s *State) Restore(index uint64, saved *State) (*State, []Timer) {
 			current, _ := s.Get(key, nil)
 			held := *e
 			held.Session, held.LockIndex = id, max(e.LockIndex, current.LockIndex)
-			t.entries.Insert(key, &held)
+			t.entries.Insert(key, newRecord(&held))
 			continue
 		}
 		t.moveLock(key, id, "")

@@ -44,8 +44,9 @@ func (s *State) write(w io.Writer) {
 		payload = wire.AppendUvarint(payload, n)
 	}
 	writeFrame()
-	for _, e := range s.entries.All("", nil) {
-		payload = AppendEntry(payload[:0], e)
+	for key, r := range s.entries.All("", nil) {
+		e := r.entry(key)
+		payload = AppendEntry(payload[:0], &e)
 		writeFrame()
 	}
 	writeTombstones := func(set tombstones) {
@@ -91,7 +92,7 @@ func LoadKeys(r io.Reader, index uint64) (*State, error) {
 	t, sessTxn := l.txn, l.txn.sessions()
 	// The positions in header are those of headerFields.
 	t.deleted.floor, sessTxn.ended.floor, sessTxn.endedByNode.floor = header[0], header[5], header[7]
-	l.readFrames(header[1], l.loadEntry)
+	l.loadEntries(header[1])
 	l.readFrames(header[2], func(r *wire.Reader) { l.loadTombstone(r, &t.deleted, MaxKey, containsFunc(&t.entries)) })
 	l.run.flush(&t.deleted)
 	l.readFrames(header[3], l.loadSession)
@@ -106,9 +107,6 @@ func LoadKeys(r io.Reader, index uint64) (*State, error) {
 		return nil, fmt.Errorf("kv: load snapshot: %w", l.err)
 	}
 	s := l.txn.Commit()
-	if index == 0 { // otherwise all entries already have the timestamp of their nodes
-		s.entries.RebuildTimestamps(entryTimestamp)
-	}
 	s.deleted.tombs.RebuildTimestamps(tombstoneTimestamp)
 	s.sessions.endedByNode.tombs.RebuildTimestamps(tombstoneTimestamp)
 	return s, nil
@@ -118,6 +116,7 @@ func LoadKeys(r io.Reader, index uint64) (*State, error) {
 type loader struct {
 	src     io.Reader
 	buf     []byte
+	frame   wire.Reader  // reads buf
 	prevKey string       // the previous key of the same kind
 	run     tombstoneRun // key tombstones not yet stored
 	err     error
@@ -135,9 +134,10 @@ func (l *loader) nextFrame() *wire.Reader {
 		}
 	}
 	if l.err != nil {
-		return wire.NewReader(nil)
+		l.buf = nil
 	}
-	return wire.NewReader(l.buf)
+	l.frame = *wire.NewReader(l.buf)
+	return &l.frame
 }
 
 // closeFrame finishes reading a frame and reports whether loading has succeeded so far.
@@ -182,16 +182,24 @@ func (l *loader) readHeader() (header [9]uint64) {
 	return header
 }
 
-func (l *loader) loadEntry(r *wire.Reader) {
-	e := DecodeEntry(r)
-	if l.keyIndex > 0 {
-		e.CreateIndex, e.ModifyIndex = l.keyIndex, l.keyIndex
+// loadEntries reads n entries.
+func (l *loader) loadEntries(n uint64) {
+	var sorted radix.Builder[record]
+	l.readFrames(n, func(r *wire.Reader) {
+		e := readEntry(r)
+		if l.keyIndex > 0 {
+			e.CreateIndex, e.ModifyIndex = l.keyIndex, l.keyIndex
+		}
+		if l.closeFrame(r) && l.checkOrder(e.Key) {
+			sorted.Add(e.Key, newRecord(&e))
+			l.txn.moveLock(e.Key, "", e.Session)
+		}
+	})
+	entries := sorted.Build(l.keyIndex)
+	if l.keyIndex == 0 { // each entry has its own index
+		entries.RebuildTimestamps(record.modifyIndex)
 	}
-	if l.closeFrame(r) && l.checkOrder(e.Key) {
-		l.txn.setTimestamp(e.ModifyIndex)
-		l.txn.entries.Insert(e.Key, e)
-		l.txn.moveLock(e.Key, "", e.Session)
-	}
+	l.txn.entries = entries.Txn()
 }
 
 // containsFunc returns a function that reports whether t contains a key.
@@ -230,7 +238,7 @@ func (l *loader) loadSession(r *wire.Reader) {
 
 func (l *loader) loadDelay(r *wire.Reader) {
 	d := readDelay(r)
-	if e, ok := l.txn.entries.Get(d.Key); ok && e.Session != "" || d.For <= 0 || d.For > MaxLockDelay {
+	if e, ok := l.txn.lookup(d.Key); ok && e.Session != "" || d.For <= 0 || d.For > MaxLockDelay {
 		r.Fail(fmt.Errorf("%w: lock-delay of %v on key %q", wire.ErrValue, d.For, abbreviate(d.Key)))
 	}
 	if l.closeFrame(r) && l.checkOrder(d.Key) {
@@ -273,9 +281,16 @@ func AppendEntry(dst []byte, e *Entry) []byte {
 // DecodeEntry reads an entry written by AppendEntry. The entry shares no memory with
 // the input. It is invalid if r reports an error afterward.
 func DecodeEntry(r *wire.Reader) *Entry {
-	return &Entry{
+	e := readEntry(r)
+	e.Value = append([]byte(nil), e.Value...) // nil if empty, so that JSON shows null
+	return &e
+}
+
+// readEntry is like DecodeEntry, but the Value shares memory with the input.
+func readEntry(r *wire.Reader) Entry {
+	return Entry{
 		Key:         r.String(MaxKey),
-		Value:       cloneValue(r.Bytes(MaxValue)),
+		Value:       r.Bytes(MaxValue),
 		Flags:       r.Uvarint(),
 		LockIndex:   r.Uvarint(),
 		Session:     r.String(MaxSessionID),

@@ -8,10 +8,10 @@ import (
 
 // State is the entire key/value store as of some log entry. It is immutable: any number
 // of goroutines can read it without locks while a Txn builds the next State. Create the
-// initial State with New or Load. Entries are shared by all readers and must not be
-// modified.
+// initial State with New or Load. The values of entries are shared by all readers and
+// must not be modified.
 type State struct {
-	entries  radix.Tree[*Entry]
+	entries  radix.Tree[record]
 	deleted  tombstones // deleted keys
 	sessions *sessions
 }
@@ -33,7 +33,7 @@ type sessions struct {
 // New returns an empty store.
 func New() *State {
 	return &State{
-		entries: radix.New[*Entry](),
+		entries: radix.New[record](),
 		deleted: newTombstones(),
 		sessions: &sessions{
 			byID:        radix.New[*Session](),
@@ -61,7 +61,8 @@ func (s *State) Tombstones() int {
 // which is 0 if the key never existed. If w is not nil, it fires when the key is
 // changed, deleted or created.
 func (s *State) Get(key string, w *radix.Waiter) (*Entry, uint64) {
-	if e, ok := s.entries.Get(key, w); ok {
+	if r, ok := s.entries.Get(key, w); ok {
+		e := new(r.entry(key))
 		return e, e.ModifyIndex
 	}
 	return nil, s.deleted.index(key)
@@ -72,7 +73,8 @@ func (s *State) Get(key string, w *radix.Waiter) (*Entry, uint64) {
 func (s *State) List(prefix string, w *radix.Waiter) ([]*Entry, uint64) {
 	var entries []*Entry
 	var index uint64
-	for _, e := range s.entries.All(prefix, w) {
+	for key, r := range s.entries.All(prefix, w) {
+		e := new(r.entry(key))
 		entries = append(entries, e)
 		index = max(index, e.ModifyIndex)
 	}
@@ -85,7 +87,7 @@ func (s *State) List(prefix string, w *radix.Waiter) ([]*Entry, uint64) {
 // as in List.
 func (s *State) Keys(prefix, separator string, w *radix.Waiter) ([]string, uint64) {
 	var keys []string
-	for name := range s.Scan(Listing{Prefix: prefix, Separator: separator}) {
+	for name := range s.Scan(Listing{Prefix: prefix, Separator: separator, NamesOnly: true}) {
 		keys = append(keys, name)
 	}
 	return keys, s.PrefixIndex(prefix, w)

@@ -13,7 +13,7 @@ import (
 // Notify. To abort a transaction, discard the Txn without calling Commit.
 type Txn struct {
 	base           *State
-	entries        radix.Txn[*Entry]
+	entries        radix.Txn[record]
 	deleted        tombstonesTxn
 	sessionChanges *sessionsTxn // nil until a command touches sessions
 }
@@ -99,18 +99,36 @@ func (t *Txn) Apply(index uint64, c Command) (ok bool, err error) {
 
 // Get returns the entry for key, or nil if it is absent. It sees uncommitted changes.
 func (t *Txn) Get(key string) *Entry {
-	e, _ := t.entries.Get(key)
-	return e
+	if e, ok := t.lookup(key); ok {
+		return new(e)
+	}
+	return nil
+}
+
+// lookup is like Get, but does not allocate the entry.
+func (t *Txn) lookup(key string) (e Entry, ok bool) {
+	if r, ok := t.entries.Get(key); ok {
+		return r.entry(key), true
+	}
+	return Entry{}, false
 }
 
 // All iterates over the entries whose keys begin with prefix, in key order. It sees
 // uncommitted changes. The transaction must not be modified during the iteration.
-func (t *Txn) All(prefix string) iter.Seq2[string, *Entry] { return t.entries.All(prefix) }
+func (t *Txn) All(prefix string) iter.Seq2[string, *Entry] {
+	return func(yield func(string, *Entry) bool) {
+		for key, r := range t.entries.All(prefix) {
+			if !yield(key, new(r.entry(key))) {
+				return
+			}
+		}
+	}
+}
 
 // set writes the key. The key's lock does not change: locks are advisory.
 func (t *Txn) set(index uint64, c Command) {
 	e := &Entry{Key: c.Key, Flags: c.Flags, Value: c.Value, CreateIndex: index}
-	if old, ok := t.entries.Get(c.Key); ok {
+	if old, ok := t.lookup(c.Key); ok {
 		e.CreateIndex, e.LockIndex, e.Session = old.CreateIndex, old.LockIndex, old.Session
 	}
 	t.put(index, e)
@@ -120,17 +138,16 @@ func (t *Txn) set(index uint64, c Command) {
 // writes an entry goes through put.
 func (t *Txn) put(index uint64, e *Entry) {
 	holder := ""
-	if old, ok := t.entries.Get(e.Key); ok {
-		if sameContent(old, e) {
+	if old, ok := t.lookup(e.Key); ok {
+		if sameContent(&old, e) {
 			skipsUnchangedWrite.Hit()
 			return
 		}
 		holder = old.Session
 	}
 	e.ModifyIndex = index
-	e.Value = cloneValue(e.Value) // the command's value may be part of a large message
 	t.setTimestamp(index)
-	t.entries.Insert(e.Key, e)
+	t.entries.Insert(e.Key, newRecord(e))
 	t.deleted.remove(e.Key) // the entry's ModifyIndex supersedes the tombstone
 	t.moveLock(e.Key, holder, e.Session)
 }
@@ -142,10 +159,6 @@ func (t *Txn) setTimestamp(index uint64) {
 	t.deleted.tombs.SetTimestamp(index)
 }
 
-// cloneValue copies v. An empty value becomes nil, so that JSON shows null, as
-// in Consul.
-func cloneValue(v []byte) []byte { return append([]byte(nil), v...) }
-
 // sameContent reports whether a and b are equal in all client-controlled fields.
 func sameContent(a, b *Entry) bool {
 	return a.Flags == b.Flags && a.LockIndex == b.LockIndex && a.Session == b.Session &&
@@ -156,7 +169,7 @@ func sameContent(a, b *Entry) bool {
 // c.CAS is 0.
 func (t *Txn) setCAS(index uint64, c Command) bool {
 	var current uint64
-	if old, ok := t.entries.Get(c.Key); ok {
+	if old, ok := t.lookup(c.Key); ok {
 		current = old.ModifyIndex
 	}
 	if current != c.CAS {
@@ -172,14 +185,14 @@ func (t *Txn) remove(index uint64, key string) {
 	if old, ok := t.entries.Delete(key); ok {
 		t.setTimestamp(index)
 		t.deleted.tombs.Insert(key, index)
-		t.moveLock(key, old.Session, "")
+		t.moveLock(key, old.entry(key).Session, "")
 	}
 }
 
 // removeCAS deletes the key if its ModifyIndex equals c.CAS. Deleting an absent key
 // succeeds, as in Consul.
 func (t *Txn) removeCAS(index uint64, c Command) bool {
-	if old, ok := t.entries.Get(c.Key); ok && old.ModifyIndex != c.CAS {
+	if old, ok := t.lookup(c.Key); ok && old.ModifyIndex != c.CAS {
 		rejectsDeleteCAS.Hit()
 		return false
 	}
@@ -200,7 +213,7 @@ func (t *Txn) removeTree(index uint64, prefix string) {
 	for key, old := range removed.All("", nil) {
 		deletesTree.Hit()
 		t.deleted.tombs.Insert(key, index)
-		t.moveLock(key, old.Session, "")
+		t.moveLock(key, old.entry(key).Session, "")
 	}
 }
 
