@@ -15,9 +15,10 @@ const (
 	cleanupInterval = 5 * time.Millisecond
 )
 
-// needsCleanup reports whether a deletion has left deferred work.
+// needsCleanup reports whether a deletion has left deferred work. Deleted keys are not
+// compacted during a restore, which is about to discard them all.
 func (s *Server) needsCleanup() bool {
-	return len(s.machine.PendingWakeups) > 0 || s.machine.View.KV.NeedsCompaction()
+	return len(s.machine.PendingWakeups) > 0 || s.machine.View.KV.NeedsCompaction() && s.machine.View.Backup == nil
 }
 
 // cleanUp performs one step of the deferred work, if a step is due.

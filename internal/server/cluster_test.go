@@ -67,7 +67,7 @@ type pendingLoad struct {
 // finishLoad completes the oldest pending LoadTask of n.
 func (g *serverGroup) finishLoad(n *node) {
 	l := n.loads[0]
-	n.loads = n.loads[1:]
+	n.loads = slices.Delete(n.loads, 0, 1)
 	if old := n.Loaded(g.now, l.task, l.view, l.err); old != nil {
 		old.WakeAll()
 	}

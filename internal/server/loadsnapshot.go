@@ -105,9 +105,13 @@ func (s *Server) replaceView(now time.Duration, v *state.View) (replaced *state.
 	return replaced
 }
 
-// loadBackup asks the driver to load a backup whose upload has just completed.
+// loadBackup asks the driver to load a backup whose upload has just completed. It also
+// releases the chunks of a backup that is no longer pending.
 func (s *Server) loadBackup(now time.Duration) {
 	b := s.machine.View.Backup
+	if s.backupLoad.backup != nil && s.backupLoad.backup != b {
+		s.backupLoad = new(LoadTask)
+	}
 	if b == nil || b.Checksum == nil || s.backupLoad.backup == b {
 		return
 	}

@@ -1,9 +1,11 @@
 package server
 
 import (
+	"runtime"
 	"slices"
 	"testing"
 	"time"
+	"weak"
 
 	"praetor/catalog"
 	"praetor/internal/lib/radix"
@@ -127,6 +129,26 @@ func TestRestoreIsAtomicOnEveryServer(t *testing.T) {
 	if len(woken) != 2 {
 		t.Errorf("woke watchers of %v, want both keys", woken)
 	}
+}
+
+func TestRestoreReleasesBackupAndOldKeys(t *testing.T) {
+	g := newGroup(t, 1, func(_ int, c *Config) { c.Bootstrap = true })
+	l := g.leader()
+	cmds := restoreCommands(savedState(t, l.View()))
+	older := weak.Make(l.View().KV)
+	g.put(l, "a", "1")
+	for _, cmd := range cmds[:len(cmds)-1] {
+		g.mustApply(l, cmd)
+	}
+	g.advance(time.Second)
+	replaced, backup := weak.Make(l.View().KV), weak.Make(l.View().Backup)
+	g.mustApply(l, cmds[len(cmds)-1])
+	g.advance(10 * time.Second)
+	runtime.GC()
+	if older.Value() != nil || replaced.Value() != nil || backup.Value() != nil {
+		t.Errorf("still in memory: older keys %t, replaced keys %t, backup %t", older.Value() != nil, replaced.Value() != nil, backup.Value() != nil)
+	}
+	runtime.KeepAlive(l)
 }
 
 // A restore fails until the leader has loaded the uploaded backup into memory, and other

@@ -328,7 +328,9 @@ func (s *Server) apply(now time.Duration, entries []raft.Entry) {
 	}
 	s.machine.ReplacedKV = nil
 	s.loadBackup(now)
-	s.loading.backlog = entries[len(results):]
+	if len(results) < len(entries) { // even an empty slice would keep the compacted log in memory
+		s.loading.backlog = entries[len(results):]
+	}
 	// Apply stopped early at a restore whose backup is still loading.
 	if len(results) < len(batch) {
 		s.trace(now, "restore: %d entries are waiting for the backup to load", len(s.loading.backlog))

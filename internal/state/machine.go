@@ -112,6 +112,7 @@ func (s *stores) rollback() { s.kv, s.catalog = nil, nil }
 // that case it returns fewer results than entries.
 func (m *Machine) Apply(entries []Entry) (results []Result, notify func(), err error) {
 	b := &m.batch
+	clear(b.committed) // a transaction left in the reused array would keep its old state in memory
 	*b = batch{
 		stores:   stores{kvState: m.View.KV, catalogState: m.View.Catalog, committed: b.committed[:0]},
 		maxLevel: m.Level, level: m.View.Level, acl: m.View.ACL,
@@ -153,6 +154,7 @@ func (m *Machine) Apply(entries []Entry) (results []Result, notify func(), err e
 	m.Restored = m.Restored || b.restored
 	m.ReplacedKV = append(m.ReplacedKV, b.replacedKV...)
 	m.StartedTimers = append(m.StartedTimers, b.startedTimers...)
+	b.replacedKV, b.loadedBackup = nil, LoadedBackup{} // both are large, and the next batch may not come soon
 	return b.results, m.notify, nil
 }
 
