@@ -10,6 +10,7 @@ import (
 	"hash"
 	"io"
 	"strconv"
+	"sync"
 	"time"
 
 	"praetor/api/archive"
@@ -148,12 +149,23 @@ func newUpload(level state.Level, target state.RestoreTarget, random [32]byte) *
 	return u
 }
 
+// restoreChunkSize leaves room for the headers of the Raft message that carries a
+// chunk. A follower doubles its buffer as a message arrives, so a message of slightly
+// more than 1 MiB would be copied once more.
+const restoreChunkSize = state.MaxRestoreChunk - 1024
+
 // uploadChunks writes a saved state to the log in chunks. It writes nothing if the
-// first chunk is not the start of a valid state.
+// first chunk is not the start of a valid state. Each chunk is decompressed while the
+// previous one is being replicated.
 func (a *API) uploadChunks(c *call, u *upload, saved io.Reader, size uint64) error {
-	chunk := make([]byte, state.MaxRestoreChunk)
+	chunk := make([]byte, restoreChunkSize)
+	var writing sync.WaitGroup // at most one write, so that the chunks stay in order
+	var writeErr error
 	for {
 		n, err := io.ReadFull(saved, chunk)
+		if writing.Wait(); writeErr != nil {
+			return writeErr
+		}
 		if n > 0 && u.size == 0 {
 			if err := state.CheckStateFor(bytes.NewReader(chunk[:n]), a.cfg.Store.Level()); err != nil {
 				return Invalidf("restore: %v", err)
@@ -165,19 +177,19 @@ func (a *API) uploadChunks(c *call, u *upload, saved io.Reader, size uint64) err
 			}
 		}
 		if n > 0 {
-			if err := a.writeUnconditional(c, u.chunk(u.id, u.size, chunk[:n])); err != nil {
-				return err
-			}
+			cmd := u.chunk(u.id, u.size, chunk[:n])
+			writing.Go(func() { writeErr = a.writeUnconditional(c, cmd) })
 			u.checksum.Write(chunk[:n])
 			u.size += uint64(n)
 		}
-		switch err {
-		case nil:
-		case io.EOF, io.ErrUnexpectedEOF:
-			return nil // the remainder of the archive shows whether the state is complete
-		default:
-			return Invalidf("restore: %v", err)
+		if err == nil {
+			continue
 		}
+		writing.Wait()
+		if err == io.EOF || err == io.ErrUnexpectedEOF {
+			return writeErr // the remainder of the archive shows whether the state is complete
+		}
+		return Invalidf("restore: %v", err)
 	}
 }
 

@@ -63,7 +63,8 @@ const (
 // SharedVersion unless it is OwnVersion.
 func Write(w io.Writer, meta Meta, save func(io.Writer) error) error {
 	measure := &checksumWriter{hash: sha256.New()}
-	if err := save(measure); err != nil {
+	sample := newCompressionSample()
+	if err := save(io.MultiWriter(measure, sample)); err != nil {
 		return err
 	}
 	meta.Size = measure.n
@@ -74,7 +75,7 @@ func Write(w io.Writer, meta Meta, save func(io.Writer) error) error {
 	if err != nil {
 		return fmt.Errorf("archive: encode %s: %w", metaName, err)
 	}
-	gz, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // three times as fast as the default, and hardly larger
+	gz, _ := gzip.NewWriterLevel(w, sample.level())
 	tw := tar.NewWriter(gz)
 	addFile := func(name string, size int64, write func(io.Writer) error) {
 		if err == nil {

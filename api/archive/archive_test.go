@@ -6,6 +6,8 @@ import (
 	"compress/gzip"
 	"errors"
 	"io"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,6 +33,28 @@ func TestWriteReadRoundTrip(t *testing.T) {
 	want.Version, want.Size = 1, 9
 	if d := cmp.Diff(want, meta); d != "" || string(state) != "the state" || err != nil {
 		t.Errorf("Read(): meta diff (-want +got): %s, state = %q, err = %v", d, state, err)
+	}
+}
+
+func TestWriteCompressesOnlyWhenWorthwhile(t *testing.T) {
+	for _, tc := range []struct {
+		size, randomPercent int
+		compressed          bool
+	}{{2 << 20, 60, true}, {2 << 20, 85, false}, {64 << 10, 85, true}} {
+		state, rng := make([]byte, tc.size), rand.NewChaCha8([32]byte{})
+		for block := range slices.Chunk(state, 1024) {
+			rng.Read(block[:len(block)*tc.randomPercent/100])
+		}
+		var b bytes.Buffer
+		if err := Write(&b, sample, func(w io.Writer) error { _, err := w.Write(state); return err }); err != nil {
+			t.Fatal(err)
+		}
+		if got := b.Len() < tc.size; got != tc.compressed {
+			t.Errorf("%+v: the archive has %d bytes", tc, b.Len())
+		}
+		if _, got, err := Read(&b, int64(tc.size)); err != nil || !bytes.Equal(got, state) {
+			t.Errorf("%+v: Read returned a different state, err = %v", tc, err)
+		}
 	}
 }
 

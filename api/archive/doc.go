@@ -14,6 +14,10 @@
 // encoding of state.bin is specific to Praetor; its first bytes identify the program
 // that wrote it.
 //
+// A large state that compression would shrink by less than a quarter, such as one with
+// encrypted values, is stored in uncompressed gzip blocks, which are much faster to
+// write and read.
+//
 // Write's memory use is independent of the size of the state, because it serializes the
 // state twice: once to measure it and once to write it. If Read returns no error, the
 // data is complete and uncorrupted.
