@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"runtime/debug"
+	"sync/atomic"
 	"time"
 
 	"praetor/catalog"
@@ -30,6 +32,8 @@ type driver struct {
 	log     *slog.Logger
 	metrics *telemetry.ServerMetrics
 	suspend suspendDetector
+
+	loadedBackup atomic.Bool // a backup has been loaded since the last snapshot
 
 	onFatal        func(error)                  // called if the server cannot continue
 	onRecoveryDone func(server.RecoveryOutcome) // called once, if a recovery was requested
@@ -116,6 +120,11 @@ func (d *driver) persisted(id raft.WriteID) {
 
 func (d *driver) snapshotSaved(meta raft.SnapshotMeta, err error) (first raft.Index) {
 	d.Call(context.Background(), func(now time.Duration) { first = d.core.SnapshotSaved(now, meta, err) })
+	// After a restore, the old state and the backup's log entries are now garbage, and
+	// together they are larger than the new state.
+	if d.loadedBackup.Swap(false) {
+		go debug.FreeOSMemory()
+	}
 	return first
 }
 
@@ -126,7 +135,10 @@ func (d *driver) loadSnapshot(t *server.LoadTask, src io.ReadCloser) {
 	defer src.Close()
 	d.loading <- struct{}{}
 	defer func() { <-d.loading }()
+	collector.addLoads(1)
 	v, err := t.Load(src)
+	collector.addLoads(-1)
+	d.loadedBackup.Store(t.Source != nil)
 	var replaced *state.View
 	d.Call(context.Background(), func(now time.Duration) { replaced = d.core.Loaded(now, t, v, err) })
 	if replaced != nil {
