@@ -12,6 +12,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/access"
+	"praetor/internal/lib/cache"
 	"praetor/internal/lib/entropy"
 	"praetor/kv"
 )
@@ -86,7 +87,7 @@ type API struct {
 	limiter atomic.Pointer[rateLimiter]
 	waiting atomic.Int64 // number of blocking queries currently waiting
 	waker   waker        // wakes blocking queries
-	cache   *cache
+	cache   *responseCache
 	logins  loginState
 }
 
@@ -121,7 +122,7 @@ func New(cfg Config) *API {
 	a.router = newRouter(a.statusRoutes(), a.kvRoutes(), a.sessionRoutes(), a.txnRoutes(), a.catalogRoutes(), a.overviewRoutes(), a.healthRoutes(), a.queryRoutes(),
 		a.agentRoutes(), a.agentLogRoutes(), a.eventRoutes(), a.agentServiceRoutes(), a.agentCheckRoutes(),
 		a.agentHealthRoutes(), a.operatorRoutes(), a.usageRoutes(), a.autopilotRoutes(), a.keyringRoutes(), a.coordinateRoutes(), a.snapshotRoutes(), a.aclRoutes())
-	a.cache = newCache(cfg.Context, http.HandlerFunc(a.serveUncached))
+	a.cache = cache.New[string, *bufferedResponse](cfg.Context, cacheLimits, cfg.Jitter)
 	return a
 }
 

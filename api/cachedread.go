@@ -2,14 +2,12 @@ package api
 
 import (
 	"cmp"
-	"context"
-	"crypto/sha256"
-	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
 	"time"
 
+	"praetor/internal/lib/cache"
 	"praetor/internal/state"
 )
 
@@ -36,16 +34,17 @@ func (a *API) readCached(c *call) (any, error) {
 		}
 	}
 	key, r := c.cacheKey()
-	e := a.cache.get(key)
-	hit := e != nil && directives.allowsAge(a.entryAge(e))
+	e, _ := a.cache.Get(key)
+	hit := e.Watched && directives.allowsAge(a.entryAge(e))
 	if !hit {
+		sent := time.Now()
 		resp := a.fetch(c.r.Context(), r)
 		switch {
 		case resp.cacheable():
-			if e = a.cache.put(key, r, resp); e == nil {
-				return a.bypassCache(c, r, resp)
+			if e, _ = a.cache.Put(key, resp.result(key), sent, a.watchFor(key, r)); !e.Watched {
+				return a.bypassCache(c, r, e.Value)
 			}
-		case e != nil && resp.status >= http.StatusInternalServerError && a.entryAge(e) <= directives.staleIfError:
+		case e.Watched && resp.status >= http.StatusInternalServerError && a.entryAge(e) <= directives.staleIfError:
 			hit = true
 		case resp.tooLarge:
 			return nil, tooLargef("Response is too large to cache (limit %d bytes): retry without ?cached", maxCachedBody)
@@ -53,19 +52,21 @@ func (a *API) readCached(c *call) (any, error) {
 			return relayedResponse{resp}, nil
 		}
 	}
-	resp, _, _ := a.cache.load(e)
 	minIndex := c.params.number("index")
-	if minIndex > resp.index {
-		return a.bypassCache(c, r, resp) // only the servers know whether this index will ever exist
+	if minIndex > e.Index {
+		return a.bypassCache(c, r, e.Value) // only the servers know whether this index will ever exist
 	}
-	if minIndex == resp.index {
-		a.cache.addWaiters(e, +1)
-		defer a.cache.addWaiters(e, -1)
-		err = a.await(c, func() (<-chan struct{}, bool) {
-			var changed <-chan struct{}
-			resp, _, changed = a.cache.load(e)
-			return changed, resp.index > minIndex || changed == nil
-		})
+	if minIndex == e.Index {
+		defer a.cache.Pin(key)()
+		reload := func() (<-chan struct{}, bool) {
+			latest, ok := a.cache.Get(key)
+			if ok {
+				e = latest
+			}
+			return e.Changed, !latest.Watched || e.Index != minIndex
+		}
+		err = a.await(c, reload)
+		reload() // the watch may have begun to fail, which changes the age
 		if err = cmp.Or(err, a.checkPermission(c, nil)); err != nil {
 			return nil, err
 		}
@@ -75,15 +76,15 @@ func (a *API) readCached(c *call) (any, error) {
 		h.Set("X-Cache", "HIT")
 		h.Set("Age", strconv.FormatInt(int64(a.entryAge(e)/time.Second), 10))
 	}
-	return relayedResponse{resp}, nil
+	return relayedResponse{e.Value}, nil
 }
 
 // bypassCache serves a request without the cache. A blocking query waits on a server
-// instead, for at most refreshWait.
+// instead, for at most cache.Wait.
 func (a *API) bypassCache(c *call, r *http.Request, resp *bufferedResponse) (any, error) {
 	if minIndex := c.params.number("index"); minIndex > 0 && resp.index <= minIndex {
 		c.waited = true
-		resp = a.fetch(c.r.Context(), asBlockingQuery(r, minIndex, min(cmp.Or(c.params.duration("wait"), refreshWait), refreshWait)))
+		resp = a.fetch(c.r.Context(), asBlockingQuery(r, minIndex, min(cmp.Or(c.params.duration("wait"), cache.Wait), cache.Wait)))
 	}
 	return relayedResponse{resp}, nil
 }
@@ -108,23 +109,12 @@ func (r relayedResponse) send(c *call) int {
 	return r.status
 }
 
-// fetch sends a request, bypassing the cache. The request is canceled when ctx is
-// canceled, but its context is not derived from ctx. If it were, a reverse proxy would
-// detect the HTTP server in the context and panic when the client disconnects.
-func (a *API) fetch(ctx context.Context, r *http.Request) *bufferedResponse {
-	fetchCtx, cancel := context.WithCancel(a.cache.ctx)
-	defer cancel()
-	defer context.AfterFunc(ctx, cancel)()
-	return a.cache.do(fetchCtx, r)
-}
-
 // entryAge returns how long e's refreshes have been failing or, on a server, the age of
 // the server's state if that is greater.
-func (a *API) entryAge(e *cacheEntry) time.Duration {
-	_, failingSince, _ := a.cache.load(e)
+func (a *API) entryAge(e cachedResponse) time.Duration {
 	var age time.Duration
-	if !failingSince.IsZero() {
-		age = time.Since(failingSince)
+	if !e.FailingSince.IsZero() {
+		age = time.Since(e.FailingSince)
 	}
 	if a.cfg.Store != nil {
 		_, stateAge := a.cfg.Store.Contact()
@@ -152,11 +142,7 @@ func (c *call) cacheKey() (key string, r *http.Request) {
 		}
 	}
 	if c.caller != nil { // the response depends on the caller's ACL rules
-		rules := sha256.New()
-		for _, s := range c.caller.Rules {
-			fmt.Fprintln(rules, s.Text)
-		}
-		key += "\n" + string(rules.Sum(nil))
+		key += "\n" + c.caller.Fingerprint()
 	}
 	return key, r
 }

@@ -58,7 +58,7 @@
 //	responses                        responses.go, encode.go, compress.go
 //	errors and status codes          errors.go
 //	reads and blocking queries       read.go
-//	?cached                          cachedread.go serves requests, cache.go stores responses
+//	?cached                          cachedread.go serves requests, cache.go fetches responses
 //	keys, sessions, transactions     kv.go, session.go, txn.go
 //	nodes, services, health          catalog.go, health.go, query.go, coordinate.go
 //	WAN address translation          translate.go
@@ -144,6 +144,6 @@
 //	blocking query wait             10 min + 1/16 jitter     current result returned
 //	concurrent blocking queries     Config.MaxWaiting        429
 //	filter                          8 KiB, 64 levels         400
-//	cache entries                   1024                     least recently used evicted
+//	cache entries                   1024, 128 MiB            least recently used evicted
 //	cached response                 8 MiB                    413
 package api

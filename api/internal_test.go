@@ -2,13 +2,10 @@ package api
 
 import (
 	"encoding/json"
-	"fmt"
-	"net/http"
 	"net/http/httptest"
 	"reflect"
 	"strings"
 	"testing"
-	"time"
 
 	"praetor/catalog"
 )
@@ -120,30 +117,6 @@ func TestTruncateOutputEnforcesCatalogLimit(t *testing.T) {
 	}
 	if got := truncateOutput("short"); got != "short" {
 		t.Errorf("got %q, want the input unchanged", got)
-	}
-}
-
-// A background refresh does not replace a cached response with an older one, unless the
-// cluster was rebuilt and its indexes were reset.
-func TestRefreshDiscardsOlderResponse(t *testing.T) {
-	response := func(index uint64) *bufferedResponse {
-		return &bufferedResponse{status: http.StatusOK, index: index, body: fmt.Append(nil, index)}
-	}
-	for _, tc := range []struct {
-		name                                     string
-		cachedIndex, queryIndex, respIndex, want uint64
-	}{
-		{"newer response", 10, 10, 12, 12},
-		{"same index", 10, 10, 10, 10},
-		{"query started before the entry was refetched", 10, 5, 8, 10},
-		{"cluster was rebuilt", 10, 10, 3, 3},
-	} {
-		c := newCache(t.Context(), nil)
-		e := &cacheEntry{resp: response(tc.cachedIndex), lastUsed: time.Now(), changed: make(chan struct{})}
-		c.entries["k"] = e
-		if !c.recordRefresh("k", e, response(tc.respIndex), tc.queryIndex) || e.resp.index != tc.want {
-			t.Errorf("%s: the entry has index %d, want %d", tc.name, e.resp.index, tc.want)
-		}
 	}
 }
 

@@ -64,6 +64,7 @@ func (g *Guard) resolveRemote(ctx context.Context, secret string) (acl.Identity,
 	down := g.remote.failing && g.uptime()-g.remote.lastSent <= g.CachePolicy.TTL
 	skipWait := down || g.CachePolicy.Down == acl.DownAsync
 	g.remote.mu.Unlock()
+	skipWait = skipWait || ctx.Value(skipWaitKey{}) != nil
 
 	usable := id.Token != nil && g.CachePolicy.Accepts(age)
 	if !usable || age > g.CachePolicy.TTL/2 {
@@ -85,6 +86,16 @@ func (g *Guard) resolveRemote(ctx context.Context, secret string) (acl.Identity,
 		return acl.Identity{}, 0, acl.ErrNotFound
 	}
 	return id, age, nil
+}
+
+type skipWaitKey struct{}
+
+// LastIdentity returns what the agent last learned about a token, as far as the down
+// policy accepts it. It waits for a server only if it has nothing acceptable. current
+// reports whether the identity is within its TTL.
+func (g *Guard) LastIdentity(ctx context.Context, c Credential) (id acl.Identity, current bool, err error) {
+	id, age, err := g.identify(context.WithValue(ctx, skipWaitKey{}, true), c.Secret, g.Datacenter, nil)
+	return id, age <= g.CachePolicy.TTL, err
 }
 
 // resolveUnreplicated queries the primary for a token that has not been replicated yet.

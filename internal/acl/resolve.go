@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,6 +14,15 @@ import (
 type Identity struct {
 	Token *Token // nil if the token is unknown
 	Rules []*Ruleset
+}
+
+// Fingerprint returns a hash of the identity's rules, for use in cache keys.
+func (id Identity) Fingerprint() string {
+	h := sha256.New()
+	for _, s := range id.Rules {
+		fmt.Fprintln(h, s.Text)
+	}
+	return string(h.Sum(nil))
 }
 
 // Resolve returns the identity of a secret in a datacenter, or ErrNotFound. If w is not

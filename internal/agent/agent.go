@@ -179,7 +179,7 @@ func (a *Agent) build(ctx context.Context, ls *listeners) error {
 	if a.server != nil {
 		a.cluster = gatedCluster{a.cluster, aclModeStore{a.server.driver, a.checkACLMode}} // must be the outermost wrapper, because the ACL checks also read the state
 	}
-	a.lookups = lookup.New(a.lookupConfig(), a.cluster, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.api.ServeHTTP(w, r) }))
+	a.buildLookups(ctx)
 	if err := a.buildDNSServers(len(ls.dns)); err != nil {
 		return err
 	}

@@ -4,10 +4,15 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"net/http"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"praetor/catalog"
 	"praetor/dns"
+	"praetor/internal/access"
+	"praetor/internal/acl"
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/limit"
 	"praetor/internal/agent/lookup"
@@ -72,14 +77,51 @@ func (a *Agent) serveDNS(ls *listeners) {
 	}
 }
 
+// buildLookups creates the source of all DNS lookups.
+func (a *Agent) buildLookups(ctx context.Context) {
+	a.lookups = lookup.New(ctx, a.lookupConfig(), lookup.Options{
+		Datacenter: a.cfg.Node.Datacenter, Local: a.cluster, HasState: a.server != nil,
+		API:         http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.api.ServeHTTP(w, r) }), // a.api is set later
+		Permissions: (&dnsPermissions{Agent: a}).fingerprint, Rand: a.opts.Rand, Log: a.log,
+	})
+}
+
 // lookupConfig returns the settings that control how DNS lookups read the catalog.
 func (a *Agent) lookupConfig() lookup.Config {
 	settings := a.currentConfig().DNS
-	c := lookup.Config{Datacenter: a.cfg.Node.Datacenter, Cache: settings.UseCache, MaxAge: settings.CacheMaxAge}
-	if settings.AllowStale {
+	c := lookup.Config{UseCache: settings.UseCache, MaxAge: settings.CacheMaxAge}
+	if settings.AllowStale || settings.UseCache { // as in Consul, use_cache implies allow_stale
 		c.MaxStale = settings.MaxStale
 	}
 	return c
+}
+
+// dnsPermissions ties cached DNS results to the rules of the DNS token.
+type dnsPermissions struct {
+	*Agent
+	last atomic.Pointer[hashedRules] // saves hashing the same rules for every query
+}
+
+type hashedRules struct {
+	rules []*acl.Ruleset
+	hash  string
+}
+
+// fingerprint implements lookup.Options.Permissions.
+func (p *dnsPermissions) fingerprint(ctx context.Context) (_ string, current bool, err error) {
+	if !p.checksTokens() {
+		return "", true, nil
+	}
+	id, current, err := p.aclGuard.LastIdentity(ctx, access.FromContext(ctx))
+	if err != nil {
+		return "", false, err
+	}
+	last := p.last.Load()
+	if last == nil || !slices.Equal(last.rules, id.Rules) {
+		last = &hashedRules{id.Rules, id.Fingerprint()}
+		p.last.Store(last)
+	}
+	return last.hash, current, nil
 }
 
 // failoverTargets returns the other datacenters that a prepared query on this server

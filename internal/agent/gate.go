@@ -25,7 +25,11 @@ func (g gatedCluster) checkStaleness(ctx context.Context) error {
 	if hasLimit && maxStale == 0 {
 		mode = state.Default
 	}
-	_, err := state.AdmitRead(ctx, g.replica, mode, maxStale)
+	mode, err := state.AdmitRead(ctx, g.replica, mode, maxStale)
+	if err == nil && mode == state.Stale {
+		_, age := g.replica.Contact()
+		state.ReportStaleness(ctx, age)
+	}
 	return err
 }
 

@@ -36,6 +36,7 @@ func (a agentAPI) Metrics() api.Metrics {
 		m.Samples = append(m.Samples, api.Times("consul.dns.domain_query", s.Times(), labels))
 		m.Counters = append(m.Counters, api.Count("consul.dns.shed", s.Shed(), labels))
 	}
+	a.lookups.AddMetrics(&m)
 	a.addForwardingMetrics(&m)
 	a.addTLSMetrics(&m)
 	if a.server == nil {

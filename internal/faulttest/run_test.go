@@ -30,6 +30,7 @@ const (
 	revoked          invariant = "a revoked credential stops working within the documented time"
 	authorized       invariant = "a credential grants exactly its permissions"
 	available        invariant = "a request succeeds if a healthy server is reachable"
+	survivesOutage   invariant = "DNS serves the last known result while no server responds"
 	recovers         invariant = "the cluster becomes healthy after the faults end"
 	staysUp          invariant = "an agent does not exit unexpectedly"
 	documented       invariant = "the API behaves as documented"

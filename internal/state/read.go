@@ -57,3 +57,18 @@ func MaxStale(ctx context.Context) (age time.Duration, ok bool) {
 	age, ok = ctx.Value(maxStaleKey{}).(time.Duration)
 	return age, ok
 }
+
+type stalenessKey struct{}
+
+// OnStaleness returns a context whose reads call report with the age of the replica
+// that serves them. A server of an older release reports nothing.
+func OnStaleness(ctx context.Context, report func(time.Duration)) context.Context {
+	return context.WithValue(ctx, stalenessKey{}, report)
+}
+
+// ReportStaleness calls the function set by OnStaleness, if any.
+func ReportStaleness(ctx context.Context, age time.Duration) {
+	if report, ok := ctx.Value(stalenessKey{}).(func(time.Duration)); ok && age > 0 {
+		report(age)
+	}
+}

@@ -180,8 +180,8 @@ type DNS struct {
 	OnlyPassing bool                     `key:"dns_config.only_passing"` // omit instances in the warning state
 	AllowStale  bool                     `key:"dns_config.allow_stale"`
 	MaxStale    time.Duration            `key:"dns_config.max_stale"`
-	UseCache    bool                     `key:"dns_config.use_cache"`        // cache results from other datacenters
-	CacheMaxAge time.Duration            `key:"dns_config.cache_max_age"`    // for results that cannot be refreshed; 0 means no limit
+	UseCache    bool                     `key:"dns_config.use_cache"`        // serve lookups from the cache; implies AllowStale
+	CacheMaxAge time.Duration            `key:"dns_config.cache_max_age"`    // older results are fetched again; 0 means no limit
 	UDPLimit    int                      `key:"dns_config.udp_answer_limit"` // records over UDP without EDNS; 0 means as many as fit
 	Truncate    bool                     `key:"dns_config.enable_truncate"`  // set the TC bit when records are omitted
 	OfferTCP    bool                     `key:"dns_config.enable_truncate for clients that can use TCP"`

@@ -67,7 +67,7 @@ func (s *Source) selectRemote(ctx context.Context, dc string, q *catalog.Service
 		maxStale = failoverMaxStale
 	}
 	var found []api.ServiceEntry
-	if err := s.get(ctx, "/v1/health/service/"+q.Service, addQueryFilters(remoteReadParams(dc, maxStale), q), &found); err != nil {
+	if _, err := s.get(ctx, "/v1/health/service/"+q.Service, addQueryFilters(remoteReadParams(dc, maxStale), q), &found); err != nil {
 		return nil, err
 	}
 	var selected []catalog.Instance

@@ -15,14 +15,16 @@ import (
 	"praetor/api"
 	"praetor/dns"
 	"praetor/internal/access"
+	"praetor/internal/state"
 )
 
 // maxResponseBytes is the maximum size of a response.
 const maxResponseBytes = 64 << 20
 
-// get sends a request to the agent's HTTP API and decodes the response into dst. If the
-// datacenter is unknown, the error wraps dns.ErrUnknownDatacenter.
-func (s *Source) get(ctx context.Context, path string, q url.Values, dst any) error {
+// get sends a request to the agent's HTTP API and decodes the response into dst. It
+// returns the response's index, or 0 if it has none. If the datacenter is unknown, the
+// error wraps dns.ErrUnknownDatacenter.
+func (s *Source) get(ctx context.Context, path string, q url.Values, dst any) (index uint64, err error) {
 	// Use a separate context, because a reverse proxy panics if its client disconnects
 	// and the context comes from an HTTP server.
 	reqCtx, cancel := context.WithCancelCause(context.Background())
@@ -33,27 +35,31 @@ func (s *Source) get(ctx context.Context, path string, q url.Values, dst any) er
 		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: http.Header{}, Body: http.NoBody,
 	}).WithContext(reqCtx)
 	access.FromContext(ctx).AddTo(r.Header)
-	if maxAge := s.cfg.Load().MaxAge; maxAge > 0 && q.Has("cached") {
-		r.Header.Set("Cache-Control", "max-age="+strconv.Itoa(int(max(maxAge/time.Second, 1))))
-	}
 	resp := &responseBuffer{header: http.Header{}, status: http.StatusOK}
-	s.api.ServeHTTP(resp, r)
+	s.API.ServeHTTP(resp, r)
 	text := strings.TrimSpace(resp.body.String())
 	switch {
 	case ctx.Err() != nil:
-		return context.Cause(ctx)
+		return 0, context.Cause(ctx)
 	case strings.HasPrefix(text, "No path to datacenter") && resp.status != http.StatusOK:
-		return fmt.Errorf("%w: %s", dns.ErrUnknownDatacenter, text)
+		return 0, fmt.Errorf("%w: %s", dns.ErrUnknownDatacenter, text)
+	case resp.status == http.StatusForbidden:
+		return 0, access.ErrorFromResponse(resp.status, text)
 	case resp.status != http.StatusOK:
-		return &statusError{resp.status, text}
+		return 0, &statusError{resp.status, text}
 	case resp.header.Get(api.HeaderIncomplete) != "":
-		return errors.New("a failover datacenter did not respond")
+		return 0, errIncomplete
 	}
 	if err := json.Unmarshal(resp.body.Bytes(), dst); err != nil {
-		return fmt.Errorf("decode response from %s: %w", path, err)
+		return 0, fmt.Errorf("decode response from %s: %w", path, err)
 	}
-	return nil
+	staleness, _ := time.ParseDuration(resp.header.Get("X-Consul-Lastcontact") + "ms")
+	state.ReportStaleness(ctx, staleness)
+	index, _ = strconv.ParseUint(resp.header.Get("X-Consul-Index"), 10, 64)
+	return index, nil
 }
+
+var errIncomplete = errors.New("a failover datacenter did not respond")
 
 // statusError is a response whose status is not 200.
 type statusError struct {

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	mdns "github.com/miekg/dns"
 
@@ -49,16 +48,16 @@ func newFixture(t *testing.T) *fixture {
 	for _, dc := range []string{"dc2", "dc3"} {
 		f.servers[dc] = api.New(api.Config{Datacenter: dc, Agent: &apitest.Agent{}, Store: apitest.NewStore()})
 	}
-	cfg := lookup.Config{Datacenter: "dc1", MaxStale: time.Hour}
+	cfg := lookup.Config{} // without a cache, every query shows the current state of the links
 	store := apitest.NewStore()
 	var source *lookup.Source
 	elsewhere := func(ctx context.Context) catalog.Elsewhere { return source.Elsewhere(ctx, f.Names()[1:]) }
 	server := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: store, Datacenters: f, Elsewhere: elsewhere})
 	f.servers["dc1"] = server
 	local := &dns.Snapshot{State: func() *catalog.State { return store.View().Catalog }, Datacenter: "dc1", Elsewhere: elsewhere}
-	source = lookup.New(cfg, local, server)
+	source = lookup.New(t.Context(), cfg, lookup.Options{Datacenter: "dc1", Local: local, HasState: true, API: server})
 	f.client = api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Forward: server})
-	for _, src := range []dns.Source{source, lookup.New(cfg, local, f.client)} {
+	for _, src := range []dns.Source{source, lookup.New(t.Context(), cfg, lookup.Options{Datacenter: "dc1", Local: local, API: f.client})} {
 		h, err := dns.NewHandler(dns.DefaultConfig(), src)
 		if err != nil {
 			t.Fatal(err)

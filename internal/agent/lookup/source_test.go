@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"strings"
 	"testing"
@@ -14,20 +15,22 @@ import (
 	"praetor/catalog"
 )
 
-func TestConfigControlsStalenessAndCaching(t *testing.T) {
+// newSource returns the Source of a client agent in dc1 that has the given HTTP API.
+func newSource(t testing.TB, cfg Config, h http.Handler) *Source {
+	return New(t.Context(), cfg, Options{Datacenter: "dc1", API: h, Log: slog.New(slog.DiscardHandler)})
+}
+
+func TestConfigControlsStaleness(t *testing.T) {
 	for _, test := range []struct {
 		cfg  Config
 		want string
 	}{
-		{Config{}, "/v1/health/service/web?dc=dc2&leader= "},
-		{Config{MaxStale: time.Minute}, "/v1/health/service/web?dc=dc2&max_stale=1m0s "},
-		{Config{Cache: true}, "/v1/health/service/web?cached=&dc=dc2&leader= "},
-		{Config{Cache: true, MaxAge: 90 * time.Second}, "/v1/health/service/web?cached=&dc=dc2&leader= max-age=90"},
-		{Config{Cache: true, MaxAge: time.Nanosecond}, "/v1/health/service/web?cached=&dc=dc2&leader= max-age=1"},
+		{Config{}, "/v1/health/service/web?dc=dc2&leader="},
+		{Config{MaxStale: time.Minute}, "/v1/health/service/web?dc=dc2&max_stale=1m0s"},
 	} {
 		got := ""
-		s := New(test.cfg, nil, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			got = r.URL.String() + " " + r.Header.Get("Cache-Control")
+		s := newSource(t, test.cfg, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			got = r.URL.String()
 			_, _ = io.WriteString(w, "[]")
 		}))
 		if _, err := s.Service(t.Context(), "dc2", "web"); err != nil || got != test.want {
@@ -40,7 +43,7 @@ func TestConfigControlsStalenessAndCaching(t *testing.T) {
 // empty service.
 func TestMalformedResponseIsAnError(t *testing.T) {
 	for _, body := range []string{"", "<html>", `[{"Node"`, strings.Repeat(" ", maxResponseBytes+1)} {
-		s := New(Config{}, nil, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) }))
+		s := newSource(t, Config{}, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) }))
 		if found, err := s.Service(t.Context(), "dc2", "web"); err == nil {
 			t.Errorf("Service() with a malformed %d-byte response = %v, want an error", len(body), found)
 		}
@@ -50,7 +53,7 @@ func TestMalformedResponseIsAnError(t *testing.T) {
 // An unresponsive datacenter must not use up the slots that other datacenters need.
 func TestPendingLookupsAreLimitedPerDatacenter(t *testing.T) {
 	arrived, release := make(chan bool), make(chan bool)
-	s := New(Config{}, nil, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := newSource(t, Config{}, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("dc") == "stalled" {
 			arrived <- true
 			<-release
@@ -88,7 +91,7 @@ func TestPendingLookupsAreLimitedPerDatacenter(t *testing.T) {
 func TestUnresponsiveDatacenterDelaysFewClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		down := true
-		s := New(Config{}, nil, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s := newSource(t, Config{}, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if down {
 				<-r.Context().Done()
 			}
@@ -119,12 +122,12 @@ func TestUnresponsiveDatacenterDelaysFewClients(t *testing.T) {
 	})
 }
 
-func TestIncompleteRemoteQueryIsAnError(t *testing.T) {
-	s := New(Config{Datacenter: "dc1"}, nil, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+func TestIncompleteRemoteQueryIsNotReportedAsEmpty(t *testing.T) {
+	s := newSource(t, Config{}, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set(api.HeaderIncomplete, "true")
 		fmt.Fprint(w, `{"Nodes": []}`)
 	}))
-	if a, err := s.Query(t.Context(), nil, "dc2", "db", catalog.Asker{}); err == nil {
-		t.Errorf("got %+v, want an error", a)
+	if a, err := s.Query(t.Context(), nil, "dc2", "db", catalog.Asker{}); err != nil || a.Execution.Silent == 0 {
+		t.Errorf("got %+v (error: %v), want a result with a silent datacenter", a, err)
 	}
 }

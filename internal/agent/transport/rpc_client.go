@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 
 	"praetor/catalog"
 	"praetor/dns"
@@ -52,6 +53,10 @@ func (s *Servers) fetch(ctx context.Context, method, path string, body []byte) (
 	}
 	if resp.StatusCode != http.StatusOK {
 		return nil, access.ErrorFromResponse(resp.StatusCode, string(b))
+	}
+	if text := resp.Header.Get(headerStaleness); text != "" {
+		age, _ := time.ParseDuration(text)
+		state.ReportStaleness(ctx, age)
 	}
 	return b, nil
 }

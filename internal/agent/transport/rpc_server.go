@@ -34,6 +34,10 @@ const (
 // headerMaxStale carries the limit set by state.WithMaxStale. Older releases ignore it.
 const headerMaxStale = "X-Praetor-Max-Stale"
 
+// headerStaleness carries the age passed to state.ReportStaleness. Older releases do not
+// send it.
+const headerStaleness = "X-Praetor-Staleness"
+
 // Handler returns the handler for forwarded requests. It passes user requests to
 // apiHandler, and serves the agents' internal requests from cluster.
 func Handler(apiHandler http.Handler, cluster Cluster, datacenter string, random entropy.Source) http.Handler {
@@ -83,7 +87,8 @@ func Handler(apiHandler http.Handler, cluster Cluster, datacenter string, random
 			return
 		}
 		if age, err := time.ParseDuration(r.Header.Get(headerMaxStale)); err == nil {
-			r = r.WithContext(state.WithMaxStale(r.Context(), age))
+			report := func(age time.Duration) { w.Header().Set(headerStaleness, age.String()) }
+			r = r.WithContext(state.OnStaleness(state.WithMaxStale(r.Context(), age), report))
 		}
 		routes.ServeHTTP(w, r)
 	})

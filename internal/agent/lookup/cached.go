@@ -1,0 +1,207 @@
+package lookup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"praetor/dns"
+	"praetor/internal/access"
+	"praetor/internal/acl"
+	"praetor/internal/lib/cache"
+	"praetor/internal/state"
+)
+
+const (
+	// fallbackWait is how long a lookup waits for a server before it uses the last
+	// known result. It is long enough to fail over from one unresponsive server, and
+	// below the shortest timeout of common resolvers, which is one second.
+	fallbackWait = 750 * time.Millisecond
+	// outageWait is how long a lookup without a usable result waits during an outage.
+	outageWait = 250 * time.Millisecond
+	// fetchTimeout limits a fetch that no client waits for.
+	fetchTimeout = 4 * time.Second
+	// unwatchedMaxAge is how long UseCache reuses a result that has no watch.
+	unwatchedMaxAge = time.Second
+	maxRefetches    = 4 // see tryRefetch
+)
+
+// caches reports whether results for k are cached.
+func (s *Source) caches(cfg *Config, k key) bool {
+	return cfg.MaxStale > 0 && !(s.HasState && k.dc == s.Datacenter)
+}
+
+// lookup serves r from a server or from the cache.
+func (s *Source) lookup(ctx context.Context, r request) (answer, error) {
+	cfg := s.cfg.Load()
+	cached, tokenCurrent := s.caches(cfg, r.key), true
+	if cached && s.Permissions != nil {
+		var err error
+		r.permissions, tokenCurrent, err = s.Permissions(ctx)
+		cached = err == nil // otherwise only a server can decide
+	}
+	if !cached {
+		a, _, err := s.fetch(ctx, r)
+		return a, err
+	}
+	r.token = access.FromContext(ctx)
+	last, known := s.cache.Get(r.key)
+	switch {
+	case !known || last.Age > cfg.MaxStale:
+		return s.lookupUnknown(ctx, r)
+	case cfg.UseCache && tokenCurrent && r.isServedBy(last, cfg.MaxAge):
+		s.hits.Add(1)
+		return last.Value, nil
+	case s.outageOf(r.dc) != nil:
+		return s.serveStale(r, last), nil
+	case last.Watched && !last.FailingSince.IsZero() && tokenCurrent:
+		// After an outage, all watched names are in this state at once.
+		if !s.tryRefetch() {
+			return s.serveStale(r, last), nil
+		}
+		defer s.endRefetch()
+	}
+	return s.lookupKnown(ctx, r)
+}
+
+// isServedBy reports whether UseCache may serve r from a result without asking a server.
+func (r request) isServedBy(last cache.Item[answer], maxAge time.Duration) bool {
+	switch {
+	case maxAge > 0 && last.Age > maxAge, !last.Value.isOrderedFor(r):
+		return false
+	case last.Watched:
+		return last.FailingSince.IsZero()
+	case r.kind == kindQuery:
+		return last.Age <= cmp.Or(maxAge, unwatchedMaxAge)
+	}
+	return last.Age <= unwatchedMaxAge
+}
+
+func (a answer) isOrderedFor(r request) bool {
+	return !a.sortedFor.IsValid() || a.sortedFor == r.client.Addr
+}
+
+// lookupUnknown serves a request that has no usable result to fall back on. During an
+// outage, few such requests may wait, and only briefly, so that they cannot occupy the
+// DNS server.
+func (s *Source) lookupUnknown(ctx context.Context, r request) (answer, error) {
+	if s.outageOf(r.dc) == nil {
+		a, err := s.update(ctx, r)
+		if err != nil && ctx.Err() != nil && r.dc == s.Datacenter { // other datacenter names may be made up
+			s.suspect(r, 0, err)
+		}
+		return a, err
+	}
+	release, ok := s.limiter.acquire(".outage")
+	if !ok {
+		return answer{}, errTooManyLookups
+	}
+	defer release()
+	ctx, cancel := context.WithTimeout(ctx, outageWait)
+	defer cancel()
+	return s.update(ctx, r)
+}
+
+// lookupKnown asks a server, and falls back to the last known result unless the server
+// responds promptly.
+func (s *Source) lookupKnown(ctx context.Context, r request) (answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, fallbackWait)
+	defer cancel()
+	a, err := s.update(ctx, r)
+	if err == nil || isDefinite(err) {
+		return a, err
+	}
+	if ctx.Err() != nil && s.tryRefetch() { // a lookup that is merely slow must still update its result
+		go s.updateSlowly(r)
+	}
+	last, known := s.cache.Get(r.key)
+	s.suspect(r, last.Age, err)
+	if !known || last.Age > s.cfg.Load().MaxStale {
+		return answer{}, err
+	}
+	return s.serveStale(r, last), nil
+}
+
+func (s *Source) updateSlowly(r request) {
+	defer s.endRefetch()
+	ctx, cancel := context.WithTimeout(r.token.NewContext(s.ctx), fetchTimeout)
+	defer cancel()
+	r.rng = s.Rand.NewRand()
+	_, _ = s.update(ctx, r) // the client already has its response
+}
+
+// tryRefetch reserves one of the few slots for repeating a read that has failed. If it
+// succeeds, the caller must call endRefetch.
+func (s *Source) tryRefetch() bool {
+	select {
+	case s.refetches <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+func (s *Source) endRefetch() { <-s.refetches }
+
+// isDefinite reports whether err is a server's verdict rather than a failure to get one.
+func isDefinite(err error) bool {
+	return acl.IsForbidden(err) || errors.Is(err, dns.ErrUnknownDatacenter)
+}
+
+// update fetches and stores the result for r. If the server's result is older than the
+// cached one, it returns the cached one.
+func (s *Source) update(ctx context.Context, r request) (answer, error) {
+	var staleness time.Duration
+	sent := time.Now()
+	a, index, err := s.fetch(state.OnStaleness(ctx, func(age time.Duration) { staleness = age }), r)
+	if err != nil {
+		s.forgetIfRejected(r.key, err)
+		return answer{}, err
+	}
+	if a.isEmpty() && a.query != nil && a.query.Execution.Silent > 0 {
+		// The query has no instances of its own, and cannot reach its failover targets.
+		// Instances that it found there earlier may still exist.
+		if last, _ := s.cache.Get(r.key); last.Value.hasFailedOver(r.dc) {
+			return answer{}, errIncomplete
+		}
+	}
+	var w *cache.Watch[answer]
+	if s.watches(r.key) && !a.isEmpty() { // anyone can make up names that do not exist
+		w = s.watchFor(r.key)
+	}
+	if newer, outdated := s.cache.Put(r.key, a.result(r.key, index, staleness), sent, w); outdated && newer.Value.isOrderedFor(r) {
+		return newer.Value, nil
+	}
+	return a, nil
+}
+
+func (a answer) hasFailedOver(from string) bool {
+	return a.query != nil && !a.isEmpty() && !strings.EqualFold(cmp.Or(a.query.Execution.Datacenter, from), from)
+}
+
+// forgetIfRejected removes the results that are invalid if a read of k has failed with
+// err. A rejected token or an unknown datacenter invalidates all names, but a prepared
+// query may have been rejected because of its own token.
+func (s *Source) forgetIfRejected(k key, err error) {
+	if !isDefinite(err) {
+		return
+	}
+	if _, known := s.cache.Get(k); known {
+		s.cache.RemoveFunc(func(other key) bool {
+			return other == k || k.kind != kindQuery && other.dc == k.dc && other.token == k.token
+		})
+	}
+}
+
+// watchFor returns the watch that keeps the result for k current.
+func (s *Source) watchFor(k key) *cache.Watch[answer] {
+	return &cache.Watch[answer]{Datacenter: k.dc, Fetch: func(ctx context.Context, after uint64) (cache.Result[answer], error) {
+		var staleness time.Duration
+		ctx = state.OnStaleness(k.token.NewContext(ctx), func(age time.Duration) { staleness = age })
+		a, index, err := s.fetchHTTP(ctx, k, after)
+		s.forgetIfRejected(k, err)
+		return a.result(k, index, staleness), err
+	}}
+}

@@ -1,0 +1,219 @@
+package lookup
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"praetor/api"
+	"praetor/internal/access"
+)
+
+// remote is a datacenter whose only service is web, seen from a client agent.
+type remote struct {
+	*Source
+	t *testing.T
+
+	mu sync.Mutex
+	remoteState
+	requests int
+	log      strings.Builder
+}
+
+type remoteState struct {
+	port             int // of web, and also the index; 0 if it is not registered
+	status           int // if not 0, of every response
+	delay, staleness time.Duration
+}
+
+const hang = 24 * time.Hour
+
+func withRemote(t *testing.T, cfg Config, test func(*remote)) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &remote{t: t, remoteState: remoteState{port: 1}}
+		r.Source = New(t.Context(), cfg, Options{Datacenter: "dc1", API: r, Log: slog.New(slog.NewTextHandler(r, nil))})
+		test(r)
+	})
+}
+
+func (r *remote) Write(line []byte) (int, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.log.Write(line)
+}
+
+func (r *remote) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	r.mu.Lock()
+	s := r.remoteState
+	if req.URL.Query().Has("index") {
+		s.delay = time.Minute
+	} else {
+		r.requests++
+	}
+	r.mu.Unlock()
+	select {
+	case <-time.After(s.delay):
+	case <-req.Context().Done():
+	}
+	w.Header().Set("X-Consul-Index", fmt.Sprint(max(s.port, 1)))
+	w.Header().Set("X-Consul-Lastcontact", fmt.Sprint(s.staleness.Milliseconds()))
+	switch {
+	case s.status != 0:
+		http.Error(w, "ACL not found", s.status)
+	case s.port > 0 && strings.HasSuffix(req.URL.Path, "/web"):
+		fmt.Fprintf(w, `[{"Service": {"Port": %d}}]`, s.port)
+	default:
+		fmt.Fprint(w, "[]")
+	}
+}
+
+func (r *remote) set(s remoteState) {
+	synctest.Wait()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.remoteState = s
+}
+
+const failure = -1
+
+// want looks up a service with a token and checks its port and the time taken.
+func (r *remote) want(name, token string, wantPort int, wantTime time.Duration) {
+	r.t.Helper()
+	ctx, cancel := context.WithTimeout(access.Credential{Secret: token}.NewContext(r.t.Context()), fetchTimeout)
+	defer cancel()
+	start, port := time.Now(), 0
+	if found, err := r.Service(ctx, "dc2", name); err != nil {
+		port = failure
+	} else if len(found) > 0 {
+		port = found[0].Service.Port
+	}
+	if port != wantPort || time.Since(start) != wantTime {
+		r.t.Fatalf("%s: port %d after %v, want %d after %v", name, port, time.Since(start), wantPort, wantTime)
+	}
+}
+
+func (r *remote) gauge(name string) float64 {
+	var m api.Metrics
+	r.AddMetrics(&m)
+	for _, g := range m.Gauges {
+		if g.Name == "consul.dns.cache."+name {
+			return g.Value
+		}
+	}
+	return failure
+}
+
+func TestOutageIsWaitedForAndLoggedOnce(t *testing.T) {
+	withRemote(t, Config{MaxStale: time.Hour}, func(r *remote) {
+		r.want("web", "", 1, 0)
+		r.set(remoteState{delay: hang})
+		r.want("web", "", 1, fallbackWait)
+		time.Sleep(time.Minute - fallbackWait)
+		r.want("web", "", 1, 0)
+		if age := r.gauge("age_seconds"); age != 60 {
+			t.Errorf("age = %v, want 60", age)
+		}
+		r.want("never-seen", "", failure, outageWait)
+		r.want("web", "another token", failure, outageWait)
+		r.set(remoteState{port: 2})
+		time.Sleep(fetchTimeout + probePause)
+		synctest.Wait()
+		r.want("web", "", 2, 0)
+		if log := r.log.String(); strings.Count(log, "\n") != 2 || !strings.Contains(log, "oldest_age=1m0s") || r.gauge("age_seconds") != 0 {
+			t.Errorf("age = %v, want 0 and two lines in the log:\n%s", r.gauge("age_seconds"), log)
+		}
+	})
+}
+
+func TestMaxStaleCountsStalenessAndTimeInCache(t *testing.T) {
+	for _, useCache := range []bool{false, true} {
+		withRemote(t, Config{MaxStale: 30 * time.Second, UseCache: useCache}, func(r *remote) {
+			r.set(remoteState{port: 1, staleness: 20 * time.Second})
+			r.want("web", "", 1, 0)
+			r.set(remoteState{status: 500})
+			time.Sleep(10 * time.Second)
+			r.want("web", "", 1, 0)
+			time.Sleep(time.Millisecond)
+			r.want("web", "", failure, 0)
+		})
+	}
+}
+
+func TestLaggingServerDoesNotUndoChange(t *testing.T) {
+	withRemote(t, Config{MaxStale: time.Hour}, func(r *remote) {
+		r.set(remoteState{port: 2})
+		r.want("web", "", 2, 0)
+		r.set(remoteState{port: 1, staleness: time.Minute})
+		r.want("web", "", 2, 0)
+	})
+}
+
+func TestSlowLookupStillUpdatesResult(t *testing.T) {
+	withRemote(t, Config{MaxStale: time.Hour}, func(r *remote) {
+		r.want("web", "", 1, 0)
+		r.set(remoteState{port: 2, delay: time.Second})
+		r.want("web", "", 1, fallbackWait)
+		time.Sleep(2 * time.Second)
+		r.want("web", "", 2, fallbackWait)
+	})
+}
+
+func TestRejectedTokenLosesAllResults(t *testing.T) {
+	withRemote(t, Config{MaxStale: time.Hour}, func(r *remote) {
+		r.want("web", "t", 1, 0)
+		r.want("db", "t", 0, 0)
+		r.set(remoteState{status: 403})
+		r.want("db", "t", failure, 0)
+		r.set(remoteState{status: 500})
+		r.want("web", "t", failure, 0)
+	})
+}
+
+func TestUseCacheRefetchesAfterMaxAge(t *testing.T) {
+	withRemote(t, Config{MaxStale: time.Hour, UseCache: true, MaxAge: 10 * time.Second}, func(r *remote) {
+		r.want("web", "", 1, 0)
+		r.set(remoteState{port: 2}) // the watch does not notice
+		time.Sleep(10 * time.Second)
+		r.want("web", "", 1, 0)
+		time.Sleep(time.Second)
+		r.want("web", "", 2, 0)
+		if r.requests != 2 {
+			t.Errorf("%d requests, want 2", r.requests)
+		}
+	})
+}
+
+func TestMadeUpNamesEvictNothingAndStartNoWatch(t *testing.T) {
+	withRemote(t, Config{MaxStale: time.Hour, UseCache: true}, func(r *remote) {
+		r.want("web", "", 1, 0)
+		for i := range cacheLimits.Entries + 10 {
+			r.want(fmt.Sprint("x", i), "", 0, 0)
+		}
+		if got := r.cache.Usage(); got.Entries != cacheLimits.Entries+1 || got.Watches != 1 {
+			t.Errorf("usage = %+v, want %d entries and 1 watch", got, cacheLimits.Entries+1)
+		}
+		r.set(remoteState{status: 500})
+		r.want("web", "", 1, 0)
+	})
+}
+
+func TestReloadStopsWatchesAndDiscardsResults(t *testing.T) {
+	withRemote(t, Config{MaxStale: time.Hour, UseCache: true}, func(r *remote) {
+		r.want("web", "", 1, 0)
+		r.set(remoteState{status: 500})
+		r.Configure(Config{MaxStale: time.Hour})
+		if r.want("web", "", 1, 0); r.gauge("watches") != 0 {
+			t.Error("a watch is running without UseCache")
+		}
+		r.Configure(Config{})
+		r.want("web", "", failure, 0)
+		r.Configure(Config{MaxStale: time.Hour})
+		r.want("web", "", failure, 0)
+	})
+}

@@ -1,0 +1,125 @@
+package lookup
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"praetor/api"
+	"praetor/catalog"
+	"praetor/internal/lib/cache"
+)
+
+// probePause is the maximum pause between probes. Up to half is subtracted as jitter.
+const probePause = time.Second
+
+// An outage is a period in which a datacenter does not respond. A failed lookup only
+// raises the suspicion, because the failure may be specific to its name. The outage is
+// confirmed if a probe fails too, and it ends when a probe succeeds.
+type outage struct {
+	mu        sync.Mutex
+	confirmed bool
+	served    int           // lookups served from the cache
+	oldest    time.Duration // age of the oldest result served
+}
+
+// outageOf returns the confirmed outage that affects lookups in dc, or nil. A client
+// agent reaches other datacenters only through its own servers.
+func (s *Source) outageOf(dc string) *outage {
+	for _, name := range [...]string{s.Datacenter, dc} {
+		if v, ok := s.outages.Load(name); ok {
+			o := v.(*outage)
+			o.mu.Lock()
+			confirmed := o.confirmed
+			o.mu.Unlock()
+			if confirmed {
+				return o
+			}
+		}
+	}
+	return nil
+}
+
+// serveStale records that r is served from a result that no server has confirmed.
+func (s *Source) serveStale(r request, last cache.Item[answer]) answer {
+	s.stale.Add(1)
+	if o := s.outageOf(r.dc); o != nil {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.served++
+		o.oldest = max(o.oldest, last.Age)
+	}
+	return last.Value
+}
+
+// suspect starts probing the datacenter of r, which has failed with cause and has a
+// cached result of the given age.
+func (s *Source) suspect(r request, age time.Duration, cause error) {
+	o := &outage{oldest: age}
+	if _, probing := s.outages.LoadOrStore(r.dc, o); !probing {
+		go s.track(r.key, o, cause)
+	}
+}
+
+// track probes the datacenter of k until it responds, and logs the outage if there is one.
+func (s *Source) track(k key, o *outage, cause error) {
+	defer s.outages.Delete(k.dc)
+	start, recovered := time.Now(), make(chan struct{})
+	go func() {
+		defer close(recovered)
+		for !s.probe(k) && s.ctx.Err() == nil {
+			select {
+			case <-time.After(probePause - s.Rand.Duration(probePause/2)):
+			case <-s.ctx.Done():
+			}
+		}
+	}()
+	select {
+	case <-recovered:
+		return
+	case <-time.After(fallbackWait):
+	}
+	o.mu.Lock()
+	o.confirmed = true
+	age := o.oldest
+	o.mu.Unlock()
+	s.Log.Warn("dns: no server responds; serving the last known results", "datacenter", k.dc, "age", age.Round(time.Millisecond), "error", cause)
+	<-recovered
+	o.mu.Lock()
+	served, age := o.served, o.oldest
+	o.mu.Unlock()
+	if s.ctx.Err() == nil {
+		s.Log.Info("dns: the servers respond again", "datacenter", k.dc, "outage", time.Since(start).Round(time.Millisecond),
+			"served_from_cache", served, "oldest_age", age.Round(time.Millisecond))
+	}
+}
+
+// probe reports whether the datacenter of k serves a small lookup.
+func (s *Source) probe(k key) bool {
+	ctx, cancel := context.WithTimeout(k.token.NewContext(s.ctx), fetchTimeout)
+	defer cancel()
+	_, _, err := s.fetch(ctx, newRequest(kindService, k.dc, catalog.ServersService))
+	return err == nil || isDefinite(err)
+}
+
+// AddMetrics adds the metrics of the cache to m.
+func (s *Source) AddMetrics(m *api.Metrics) {
+	var outages int
+	var oldest time.Duration
+	for _, v := range s.outages.Range {
+		o := v.(*outage)
+		o.mu.Lock()
+		if o.confirmed {
+			outages, oldest = outages+1, max(oldest, o.oldest)
+		}
+		o.mu.Unlock()
+	}
+	usage := s.cache.Usage()
+	m.Gauges = append(m.Gauges,
+		api.Gauge{Name: "consul.dns.cache.entries", Value: float64(usage.Entries)},
+		api.Gauge{Name: "consul.dns.cache.bytes", Value: float64(usage.Bytes)},
+		api.Gauge{Name: "consul.dns.cache.watches", Value: float64(usage.Watches)},
+		api.Gauge{Name: "consul.dns.cache.outages", Value: float64(outages)},
+		api.Gauge{Name: "consul.dns.cache.age_seconds", Value: oldest.Seconds()})
+	m.Counters = append(m.Counters, api.Count("consul.dns.cache.hits", s.hits.Load(), nil), api.Count("consul.dns.stale_queries", s.stale.Load(), nil))
+}

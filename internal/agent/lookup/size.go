@@ -1,0 +1,101 @@
+package lookup
+
+import (
+	"time"
+
+	"praetor/catalog"
+	"praetor/internal/lib/cache"
+)
+
+// cacheLimits bounds the cache. The limits on entries and bytes apply to each group.
+var cacheLimits = cache.Limits{Entries: 4096, Bytes: 16 << 20, Watches: 512}
+
+// Results are evicted in groups, so that made-up names cannot displace useful ones.
+// Neither can a scan of addresses, or of the unlimited names that match a query template.
+const (
+	groupEmpty = iota
+	groupServices
+	groupNodes // by name or by address
+	groupQueries
+)
+
+func (a answer) isEmpty() bool {
+	return len(a.instances)+len(a.holders.Nodes)+len(a.holders.Services)+len(a.datacenters) == 0 &&
+		a.node == nil && (a.query == nil || len(a.query.Execution.Instances) == 0)
+}
+
+// result returns a in the form in which it is cached under k.
+func (a answer) result(k key, index uint64, staleness time.Duration) cache.Result[answer] {
+	r := cache.Result[answer]{Value: a, Index: index, Staleness: staleness, Size: entrySize + len(k.name) + a.size()}
+	switch {
+	case a.isEmpty():
+		r.Group = groupEmpty
+	case k.kind == kindQuery:
+		r.Group = groupQueries
+	case k.kind == kindNode || k.kind == kindAddress:
+		r.Group = groupNodes
+	default:
+		r.Group = groupServices
+	}
+	return r
+}
+
+// Estimated bytes of memory, not counting the contents of strings.
+const (
+	entrySize  = 800
+	rowSize    = 256 // a node, service or check
+	mapSize    = 320
+	stringSize = 16
+)
+
+// size estimates the memory that a refers to, in bytes.
+func (a answer) size() int {
+	n := instancesSize(a.instances) + nodeSize(a.node) + stringsSize(a.holders.Services...) + stringsSize(a.datacenters...)
+	for _, node := range a.holders.Nodes {
+		n += nodeSize(node)
+	}
+	if a.query != nil {
+		n += instancesSize(a.query.Execution.Instances)
+	}
+	return n
+}
+
+func instancesSize(instances []catalog.Instance) (n int) {
+	for _, i := range instances {
+		s := i.Service
+		n += nodeSize(i.Node) + rowSize + len(s.ID) + len(s.Service) + len(s.Address) + stringsSize(s.Tags...) + pairsSize(s.Meta)
+		for name, a := range s.TaggedAddresses {
+			n += mapSize/2 + stringsSize(name, a.Address)
+		}
+		for _, c := range i.Checks {
+			n += rowSize + len(c.Node) + len(c.CheckID) + len(c.Name) + len(c.Notes) + len(c.Output) + len(c.Definition) +
+				len(c.ServiceID) + len(c.ServiceName) + stringsSize(c.ServiceTags...)
+		}
+	}
+	return n
+}
+
+func nodeSize(n *catalog.Node) int {
+	if n == nil {
+		return 0
+	}
+	return rowSize + len(n.Node) + len(n.Address) + pairsSize(n.TaggedAddresses) + pairsSize(n.Meta)
+}
+
+func pairsSize(m map[string]string) int {
+	if len(m) == 0 {
+		return 0
+	}
+	n := mapSize
+	for k, v := range m {
+		n += stringsSize(k, v)
+	}
+	return n
+}
+
+func stringsSize(list ...string) (n int) {
+	for _, s := range list {
+		n += stringSize + len(s)
+	}
+	return n
+}

@@ -1,0 +1,126 @@
+package cache
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// Wait is the wait time of the blocking queries that keep entries current.
+const Wait = time.Minute
+
+const (
+	idleTimeout  = 20 * time.Minute // a watch ends this long after its entry's last use
+	fetchTimeout = 15 * time.Second // in addition to any wait time
+
+	// After an outage, every watch of every agent must fetch its result again. The
+	// backoff spreads out the agents. The other two limits cap the load from an agent
+	// with many watches.
+	minBackoff   = time.Second // doubles after each failure; up to half is subtracted as jitter
+	maxBackoff   = 30 * time.Second
+	maxRefetches = 2                      // concurrent refetches for each datacenter
+	refetchPause = 500 * time.Millisecond // maximum random pause before each one
+)
+
+// ErrEvict is wrapped by the error of a fetch after which the cached result must not be
+// used anymore, for example because the token was rejected.
+var ErrEvict = errors.New("the cached result is no longer valid")
+
+// A Watch describes how to keep an entry current.
+type Watch[V any] struct {
+	// Datacenter separates the limits on refetches, so that an unreachable datacenter
+	// does not delay the others.
+	Datacenter string
+	// Fetch reads the result. If index is not 0, it first waits up to Wait for a change
+	// after that index. A successful result must have an index.
+	Fetch func(ctx context.Context, index uint64) (Result[V], error)
+}
+
+// StopWatches ends all watches but keeps their results.
+func (c *Cache[K, V]) StopWatches() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, e := range c.entries {
+		c.unwatch(e)
+	}
+}
+
+func (c *Cache[K, V]) unwatch(e *entry[K, V]) {
+	if e.stop != nil {
+		e.stop()
+		e.stop = nil
+		e.notify()
+		c.watches--
+	}
+}
+
+// watch keeps e current until ctx is canceled. After a failure, it refetches the result
+// without blocking, so that it learns promptly that the servers are back.
+func (c *Cache[K, V]) watch(ctx context.Context, e *entry[K, V], w *Watch[V], index uint64) {
+	for backoff := minBackoff; ctx.Err() == nil; {
+		if index == 0 {
+			sleep(ctx, backoff-c.jitter(backoff/2))
+			backoff = min(2*backoff, maxBackoff)
+			index = c.refetch(ctx, e, w)
+		} else if index = c.fetch(ctx, e, w, index, Wait+fetchTimeout); index > 0 {
+			backoff = minBackoff
+		}
+	}
+}
+
+// refetch is a non-blocking fetch that waits for its turn.
+func (c *Cache[K, V]) refetch(ctx context.Context, e *entry[K, V], w *Watch[V]) (next uint64) {
+	c.mu.Lock()
+	slots := c.slots[w.Datacenter]
+	if slots == nil {
+		slots = make(chan struct{}, maxRefetches)
+		c.slots[w.Datacenter] = slots
+	}
+	c.mu.Unlock()
+	select {
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
+		sleep(ctx, c.jitter(refetchPause))
+	case <-ctx.Done():
+	}
+	if ctx.Err() != nil {
+		return 0
+	}
+	return c.fetch(ctx, e, w, 0, fetchTimeout)
+}
+
+// fetch reads e's result once and records the outcome. It returns the index for the
+// next blocking query, or 0 after a failure.
+func (c *Cache[K, V]) fetch(ctx context.Context, e *entry[K, V], w *Watch[V], index uint64, timeout time.Duration) (next uint64) {
+	sent := time.Now()
+	fetchCtx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	r, err := w.Fetch(fetchCtx, index)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case ctx.Err() != nil: // e has been removed, or belongs to another watch
+		return 0
+	case errors.Is(err, ErrEvict):
+		c.remove(e)
+	case err == nil && !e.isNewerThan(r, sent):
+		c.store(e, r, time.Now()) // a blocking query reads at the end of its wait
+		next = e.Index
+	case err == nil && 0 < index && index <= r.Index: // Put overtook this response
+		next = e.Index
+	case e.failingSince.IsZero(): // an error, or a server that lags behind the cache
+		e.failingSince = time.Now()
+	}
+	if e.pins == 0 && time.Since(e.lastUsed) > idleTimeout {
+		c.unwatch(e)
+	}
+	return next
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
