@@ -68,6 +68,9 @@ func resolveDuringOutage(in *incident) {
 
 	in.partition(servers, without(in.nodes, servers...), 0) // to the others, the servers hang
 	u.wantKnownNames(firstWait)
+	if r := u.sendDNS("unknown.service.consul.", dns.TypeA).wantStatus(500); r.received.Sub(r.sent) > 2*time.Second {
+		u.failf("%v; want a response within 2s", r)
+	}
 	wantRemote(firstWait)
 	in.sleep(2 * time.Second)
 	u.wantKnownNames(firstWait)

@@ -26,6 +26,12 @@ const (
 	// unwatchedMaxAge is how long UseCache reuses a result that has no watch.
 	unwatchedMaxAge = time.Second
 	maxRefetches    = 4 // see tryRefetch
+
+	// A fallback must serve any tag and record type, so it needs the whole result. A
+	// result with more than largeResult instances is too costly to fetch for every
+	// lookup. Until it is wholeMaxAge old, lookups ask the server for a sample instead.
+	largeResult = 32
+	wholeMaxAge = 10 * time.Second
 )
 
 // caches reports whether results for k are cached.
@@ -48,9 +54,12 @@ func (s *Source) lookup(ctx context.Context, r request) (answer, error) {
 	}
 	r.token = access.FromContext(ctx)
 	last, known := s.cache.Get(r.key)
+	if cfg.UseCache || r.dc != s.Datacenter || last.Value.instanceCount() <= largeResult || last.Age > wholeMaxAge {
+		r = r.whole()
+	}
 	switch {
 	case !known || last.Age > cfg.MaxStale:
-		return s.lookupUnknown(ctx, r)
+		return s.lookupUnknown(ctx, r.whole())
 	case cfg.UseCache && tokenCurrent && r.isServedBy(last, cfg.MaxAge):
 		s.hits.Add(1)
 		return last.Value, nil
@@ -88,11 +97,10 @@ func (a answer) isOrderedFor(r request) bool {
 // DNS server.
 func (s *Source) lookupUnknown(ctx context.Context, r request) (answer, error) {
 	if s.outageOf(r.dc) == nil {
-		a, err := s.update(ctx, r)
-		if err != nil && ctx.Err() != nil && r.dc == s.Datacenter { // other datacenter names may be made up
-			s.suspect(r, 0, err)
-		}
-		return a, err
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer time.AfterFunc(fallbackWait, func() { s.cancelIfOutage(ctx, cancel, r) }).Stop()
+		return s.update(ctx, r)
 	}
 	release, ok := s.limiter.acquire(".outage")
 	if !ok {
@@ -114,7 +122,7 @@ func (s *Source) lookupKnown(ctx context.Context, r request) (answer, error) {
 		return a, err
 	}
 	if ctx.Err() != nil && s.tryRefetch() { // a lookup that is merely slow must still update its result
-		go s.updateSlowly(r)
+		go s.updateSlowly(r.whole())
 	}
 	last, known := s.cache.Get(r.key)
 	s.suspect(r, last.Age, err)
@@ -159,6 +167,15 @@ func (s *Source) update(ctx context.Context, r request) (answer, error) {
 	if err != nil {
 		s.forgetIfRejected(r.key, err)
 		return answer{}, err
+	}
+	if r.limit > 0 {
+		if a.isEmpty() && len(r.filter.Tags) == 0 && !r.filter.IPv6 && !r.client.IPv6 {
+			return s.update(ctx, r.whole()) // the cached instances must not come back
+		}
+		if last, known := s.cache.Get(r.key); known && last.Age < staleness && last.Value.isOrderedFor(r) {
+			return last.Value, nil
+		}
+		return a, nil
 	}
 	if a.isEmpty() && a.query != nil && a.query.Execution.Silent > 0 {
 		// The query has no instances of its own, and cannot reach its failover targets.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"net/http"
 	"strings"
 	"sync"
@@ -12,6 +13,8 @@ import (
 	"time"
 
 	"praetor/api"
+	"praetor/catalog"
+	"praetor/dns"
 	"praetor/internal/access"
 )
 
@@ -215,5 +218,44 @@ func TestReloadStopsWatchesAndDiscardsResults(t *testing.T) {
 		r.want("web", "", failure, 0)
 		r.Configure(Config{MaxStale: time.Hour})
 		r.want("web", "", failure, 0)
+	})
+}
+
+// largeService is a local datacenter with one service.
+type largeService struct {
+	dns.Source
+	instances []catalog.Instance
+	wholes    int // reads of the whole service
+}
+
+func (l *largeService) Service(context.Context, string, string) ([]catalog.Instance, error) {
+	l.wholes++
+	return l.instances, nil
+}
+
+func (l *largeService) Sample(_ context.Context, _ *rand.Rand, _, _ string, _ catalog.Filter, limit int) (catalog.Sample, error) {
+	return catalog.Sample{Instances: l.instances[:min(limit, len(l.instances))], Partial: limit < len(l.instances)}, nil
+}
+
+func TestLargeServiceIsRarelyFetchedWhole(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		local := new(largeService)
+		for range 100 {
+			local.instances = append(local.instances, catalog.Instance{Service: new(catalog.Service)})
+		}
+		s := New(t.Context(), Config{MaxStale: time.Hour}, Options{Datacenter: "dc1", Local: local})
+		want := func(instances, wholes int) {
+			t.Helper()
+			got, err := s.Sample(t.Context(), nil, "dc1", "web", catalog.Filter{}, 8)
+			if len(got.Instances) != instances || local.wholes != wholes || err != nil {
+				t.Fatalf("%d instances after %d whole reads (error: %v), want %d after %d", len(got.Instances), local.wholes, err, instances, wholes)
+			}
+		}
+		want(100, 1)
+		want(8, 1)
+		time.Sleep(wholeMaxAge + time.Second)
+		want(100, 2)
+		local.instances = nil
+		want(0, 3)
 	})
 }

@@ -45,6 +45,14 @@ type request struct {
 	key
 	client catalog.Asker // for prepared queries
 	rng    *rand.Rand
+	filter catalog.Filter
+	limit  int // if not 0, a sample of this many instances is enough
+}
+
+// whole returns a request for the complete result, which is the only kind that is cached.
+func (r request) whole() request {
+	r.limit, r.client.Limit, r.client.IPv6 = 0, 0, false
+	return r
 }
 
 func newRequest(k kind, dc, name string) request {
@@ -54,6 +62,7 @@ func newRequest(k kind, dc, name string) request {
 // An answer is the result of a request. Only the field for the request's kind is set.
 type answer struct {
 	instances   []catalog.Instance
+	partial     bool // whether instances is only a sample
 	node        *catalog.Node
 	holders     dns.Holders
 	query       *dns.QueryAnswer
@@ -94,6 +103,10 @@ func (s *Source) fetchLocal(ctx context.Context, r request) (a answer, err error
 	ctx = state.WithMaxStale(ctx, s.cfg.Load().MaxStale)
 	switch r.kind {
 	case kindService:
+		if r.limit > 0 {
+			sample, err := dns.SampleFrom(ctx, s.Local, r.rng, r.dc, r.name, r.filter, r.limit)
+			return answer{instances: sample.Instances, partial: sample.Partial}, err
+		}
 		a.instances, err = s.Local.Service(ctx, r.dc, r.name)
 	case kindNode:
 		a.node, err = s.Local.Node(ctx, r.dc, r.name)

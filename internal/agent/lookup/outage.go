@@ -61,6 +61,23 @@ func (s *Source) suspect(r request, age time.Duration, cause error) {
 	}
 }
 
+// cancelIfOutage cancels a slow lookup if an outage turns out to be the cause, so that
+// its client gets an error before it times out.
+func (s *Source) cancelIfOutage(ctx context.Context, cancel context.CancelFunc, r request) {
+	// Other datacenter names may be made up, and an agent without results may still be
+	// joining its cluster.
+	if r.dc == s.Datacenter && s.cache.Usage().Entries > 0 {
+		s.suspect(r, 0, context.DeadlineExceeded)
+	}
+	select {
+	case <-time.After(fallbackWait + 50*time.Millisecond): // just after track has decided
+		if s.outageOf(r.dc) != nil {
+			cancel()
+		}
+	case <-ctx.Done():
+	}
+}
+
 // track probes the datacenter of k until it responds, and logs the outage if there is one.
 func (s *Source) track(k key, o *outage, cause error) {
 	defer s.outages.Delete(k.dc)

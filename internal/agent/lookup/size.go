@@ -20,8 +20,14 @@ const (
 )
 
 func (a answer) isEmpty() bool {
-	return len(a.instances)+len(a.holders.Nodes)+len(a.holders.Services)+len(a.datacenters) == 0 &&
-		a.node == nil && (a.query == nil || len(a.query.Execution.Instances) == 0)
+	return a.node == nil && a.instanceCount()+len(a.holders.Nodes)+len(a.holders.Services)+len(a.datacenters) == 0
+}
+
+func (a answer) instanceCount() int {
+	if a.query != nil {
+		return len(a.query.Execution.Instances)
+	}
+	return len(a.instances)
 }
 
 // result returns a in the form in which it is cached under k.

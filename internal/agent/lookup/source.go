@@ -89,6 +89,14 @@ func (s *Source) Service(ctx context.Context, dc, name string) ([]catalog.Instan
 	return a.instances, err
 }
 
+// Sample implements dns.Sampler.
+func (s *Source) Sample(ctx context.Context, rng *rand.Rand, dc, name string, f catalog.Filter, limit int) (catalog.Sample, error) {
+	r := newRequest(kindService, dc, name)
+	r.rng, r.filter, r.limit = rng, f, limit
+	a, err := s.lookup(ctx, r)
+	return catalog.Sample{Instances: a.instances, Partial: a.partial}, err
+}
+
 // ByAddress returns the nodes and services with that address.
 func (s *Source) ByAddress(ctx context.Context, dc string, ip netip.Addr) (dns.Holders, error) {
 	r := newRequest(kindAddress, dc, "")
@@ -101,7 +109,7 @@ func (s *Source) ByAddress(ctx context.Context, dc string, ip netip.Addr) (dns.H
 // such query.
 func (s *Source) Query(ctx context.Context, rng *rand.Rand, dc, name string, client catalog.Asker) (*dns.QueryAnswer, error) {
 	r := newRequest(kindQuery, dc, name)
-	r.rng, r.client = rng, client
+	r.rng, r.client, r.limit = rng, client, client.Limit
 	a, err := s.lookup(ctx, r)
 	return a.query, err
 }
