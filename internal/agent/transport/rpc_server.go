@@ -87,7 +87,11 @@ func Handler(apiHandler http.Handler, cluster Cluster, datacenter string, random
 			return
 		}
 		if age, err := time.ParseDuration(r.Header.Get(headerMaxStale)); err == nil {
-			report := func(age time.Duration) { w.Header().Set(headerStaleness, age.String()) }
+			var oldest time.Duration // a query that fails over reads from several servers
+			report := func(age time.Duration) {
+				oldest = max(oldest, age)
+				w.Header().Set(headerStaleness, oldest.String())
+			}
 			r = r.WithContext(state.OnStaleness(state.WithMaxStale(r.Context(), age), report))
 		}
 		routes.ServeHTTP(w, r)
