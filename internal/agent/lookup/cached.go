@@ -117,7 +117,7 @@ func (s *Source) lookupUnknown(ctx context.Context, r request) (answer, error) {
 func (s *Source) lookupKnown(ctx context.Context, r request) (answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, fallbackWait)
 	defer cancel()
-	a, err := s.update(ctx, r)
+	a, err := s.updateShared(ctx, r)
 	if err == nil || isDefinite(err) {
 		return a, err
 	}
@@ -130,6 +130,14 @@ func (s *Source) lookupKnown(ctx context.Context, r request) (answer, error) {
 		return answer{}, err
 	}
 	return s.serveStale(r, last), nil
+}
+
+// updateShared is like update, but concurrent lookups of a popular name share requests.
+func (s *Source) updateShared(ctx context.Context, r request) (answer, error) {
+	if r.kind == kindQuery || r.limit > 0 { // the result depends on more than the key
+		return s.update(ctx, r)
+	}
+	return s.shared.Do(ctx, r.key, func() (answer, error) { return s.update(ctx, r) })
 }
 
 func (s *Source) updateSlowly(r request) {

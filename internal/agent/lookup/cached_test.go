@@ -259,3 +259,27 @@ func TestLargeServiceIsRarelyFetchedWhole(t *testing.T) {
 		want(0, 3)
 	})
 }
+
+func TestConcurrentLookupsShareRequestsPerToken(t *testing.T) {
+	withRemote(t, Config{MaxStale: time.Hour}, func(r *remote) {
+		tokens := []string{"a", "b"}
+		for _, token := range tokens {
+			r.want("web", token, 1, 0)
+		}
+		r.set(remoteState{port: 2, delay: time.Millisecond})
+		var clients sync.WaitGroup
+		for i := range 20 {
+			clients.Go(func() {
+				found, err := r.Service(access.Credential{Secret: tokens[i%2]}.NewContext(r.t.Context()), "dc2", "web")
+				if err != nil || len(found) != 1 || found[0].Service.Port != 2 {
+					r.t.Errorf("got %v, %v; want port 2", found, err)
+				}
+			})
+		}
+		clients.Wait()
+		// For each token: the earlier lookup, the first client, and all the others.
+		if want := 3 * len(tokens); r.requests != want {
+			r.t.Errorf("%d requests, want %d", r.requests, want)
+		}
+	})
+}

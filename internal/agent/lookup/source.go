@@ -15,6 +15,7 @@ import (
 	"praetor/catalog"
 	"praetor/dns"
 	"praetor/internal/lib/cache"
+	"praetor/internal/lib/coalesce"
 	"praetor/internal/lib/entropy"
 )
 
@@ -53,6 +54,7 @@ type Source struct {
 	lastTimeout sync.Map // when each datacenter last timed out during a failover, by name
 
 	cache       *cache.Cache[key, answer]
+	shared      coalesce.Group[key, answer]
 	refetches   chan struct{} // see tryRefetch
 	outages     sync.Map      // of *outage, by datacenter
 	hits, stale atomic.Uint64
