@@ -14,6 +14,7 @@ import (
 	"praetor/internal/access"
 	"praetor/internal/lib/cache"
 	"praetor/internal/lib/entropy"
+	"praetor/internal/lib/gather"
 	"praetor/kv"
 )
 
@@ -315,5 +316,6 @@ func NewServer(ctx context.Context, h http.Handler) *http.Server {
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		BaseContext:       func(net.Listener) context.Context { return ctx },
+		ConnContext:       gather.ConnContext,
 	}
 }

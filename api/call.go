@@ -12,6 +12,7 @@ import (
 
 	"praetor/internal/acl"
 	"praetor/internal/lib/early"
+	"praetor/internal/lib/gather"
 	"praetor/internal/lib/redact"
 	"praetor/internal/lib/wire"
 	"praetor/internal/state"
@@ -146,7 +147,7 @@ func (c *call) write(body []byte) {
 	case c.gzip != nil:
 		_, _ = c.gzip.Write(body)
 	default:
-		_, _ = c.w.Write(body)
+		_, _ = gather.Writer{W: c.w, R: c.r}.Write(body)
 	}
 }
 

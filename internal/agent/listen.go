@@ -19,6 +19,7 @@ import (
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/limit"
+	"praetor/internal/lib/gather"
 	"praetor/internal/lib/network"
 	"praetor/ui"
 )
@@ -91,7 +92,7 @@ func (ls *listeners) openHTTP(a *Agent) error {
 		if err != nil {
 			return listenError("HTTP", addr, "-http-port", err)
 		}
-		ls.http = append(ls.http, a.trust.HTTPListener(limit.PerClient(l, a.connsPerClient, slots, a.log.Warn)))
+		ls.http = append(ls.http, gather.Listener(a.trust.HTTPListener(limit.PerClient(l, a.connsPerClient, slots, a.log.Warn))))
 	}
 	for _, addr := range a.cfg.HTTPSListen() {
 		l, err := a.opts.Network.Listen("tcp", addr.String())

@@ -12,6 +12,7 @@ import (
 
 	"praetor/internal/agent/transport/mux"
 	"praetor/internal/lib/early"
+	"praetor/internal/lib/gather"
 	"praetor/internal/state"
 )
 
@@ -46,14 +47,14 @@ func (s *sender) proxy(t http.RoundTripper) http.Handler {
 		defer resp.Body.Close()
 		// The client must not mistake a partial response for a complete one. Only an
 		// http.Server is sure to recover from the panic.
-		if err := writeResponse(w, resp); err != nil && r.Context().Value(http.ServerContextKey) != nil {
+		if err := writeResponse(w, r, resp); err != nil && r.Context().Value(http.ServerContextKey) != nil {
 			panic(http.ErrAbortHandler)
 		}
 	})
 }
 
 // writeResponse passes on a server's response.
-func writeResponse(w http.ResponseWriter, resp *http.Response) error {
+func writeResponse(w http.ResponseWriter, r *http.Request, resp *http.Response) error {
 	delete(resp.Header, "Connection") // the only hop-by-hop header that servers set
 	h := w.Header()
 	for name, values := range resp.Header {
@@ -65,8 +66,7 @@ func writeResponse(w http.ResponseWriter, resp *http.Response) error {
 	w.WriteHeader(resp.StatusCode)
 	buf := copyBuffers.Get().(*[copySize]byte)
 	defer copyBuffers.Put(buf)
-	// Hide the ReadFrom method of w, which sends the headers in a separate packet.
-	_, err := io.CopyBuffer(struct{ io.Writer }{w}, resp.Body, buf[:])
+	_, err := io.CopyBuffer(gather.Writer{W: w, R: r}, resp.Body, buf[:])
 	return err
 }
 
