@@ -16,7 +16,6 @@ import (
 
 	"praetor/internal/lib/metric"
 	"praetor/internal/lib/network"
-	"praetor/internal/lib/stack"
 )
 
 // Limits caps the work that a Server takes on. Queries over the limits are rejected
@@ -164,7 +163,8 @@ func (s *Server) Start(addr string) error {
 func (s *Server) Serve(packets net.PacketConn, listener net.Listener) error {
 	started := make(chan error, 2) // receives once when the UDP server starts and once when it stops
 	s.tcp = listener
-	s.udp = &dns.Server{PacketConn: packets, Handler: dns.HandlerFunc(s.serveUDP), UDPSize: udpReceiveSize,
+	s.udp = &dns.Server{PacketConn: packets,
+		DecorateReader:    func(r dns.Reader) dns.Reader { return &udpReader{Reader: r, s: s} },
 		NotifyStartedFunc: func() { started <- nil }}
 	s.serving.Go(func() { s.serveTCP(listener) })
 	s.serving.Go(func() {
@@ -209,25 +209,11 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return errors.Join(err, ctx.Err())
 }
 
-// serveUDP handles one packet. Each call runs in its own goroutine.
-func (s *Server) serveUDP(w dns.ResponseWriter, q *dns.Msg) {
-	stack.Reserve() // each datagram has a new goroutine
-	from := addrOf(w.RemoteAddr())
-	reply := s.handleQuery(q, UDP, from)
-	if reply == nil {
-		return
-	}
-	if s.handler.Load().offersTCP(reply) {
-		// Keep the TC bit only if this client has no pending offer for the same query.
-		reply.Truncated = s.offers.add(time.Now(), offerFor(q, from))
-	}
-	if err := w.WriteMsg(reply); err != nil {
-		s.log.Debug("cannot send DNS reply", "to", w.RemoteAddr(), "error", err)
-	}
-}
-
 // addrOf returns the IP address of a client.
 func addrOf(client net.Addr) netip.Addr {
+	if udp, ok := client.(*net.UDPAddr); ok {
+		return udp.AddrPort().Addr().Unmap()
+	}
 	from, _ := netip.ParseAddrPort(client.String()) // yields the zero Addr on error
 	return from.Addr().Unmap()
 }
