@@ -6,6 +6,8 @@ import (
 	"flag"
 	"fmt"
 	"strconv"
+
+	"praetor/api"
 )
 
 var raftListPeersCommand = command{
@@ -26,11 +28,12 @@ This fails if there is no leader. With -stale, the server that receives the
 request reports its own view instead.`,
 	options: func(fs *flag.FlagSet) action {
 		stale := fs.Bool("stale", false, "allow any server to respond, even if there is no leader")
-		return func(ctx context.Context, c *invocation) error { return raftListPeers(ctx, c, *stale) }
+		asJSON := formatFlag(fs)
+		return func(ctx context.Context, c *invocation) error { return raftListPeers(ctx, c, *stale, *asJSON) }
 	},
 }
 
-func raftListPeers(ctx context.Context, c *invocation, stale bool) error {
+func raftListPeers(ctx context.Context, c *invocation, stale, asJSON bool) error {
 	if err := noArguments(c); err != nil {
 		return err
 	}
@@ -38,16 +41,14 @@ func raftListPeers(ctx context.Context, c *invocation, stale bool) error {
 	if err != nil {
 		return err
 	}
-	rows := [][]string{{"Node", "ID", "Address", "State", "Voter", "RaftProtocol"}}
-	for _, s := range cfg.Servers {
+	header := []string{"Node", "ID", "Address", "State", "Voter", "RaftProtocol"}
+	return printList(c.stdout, asJSON, cfg.Servers, header, func(s api.RaftServer) []string {
 		state := "follower"
 		if s.Leader {
 			state = "leader"
 		}
-		rows = append(rows, []string{s.Node, s.ID, s.Address, state, strconv.FormatBool(s.Voter), s.ProtocolVersion})
-	}
-	printTable(c.stdout, rows)
-	return nil
+		return []string{s.Node, s.ID, s.Address, state, strconv.FormatBool(s.Voter), s.ProtocolVersion}
+	})
 }
 
 var raftRemovePeerCommand = command{

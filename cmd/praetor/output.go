@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -33,8 +34,29 @@ func formatFlag(fs *flag.FlagSet) *bool {
 	return asJSON
 }
 
-// printJSON prints a value as indented JSON.
+// printList prints items as a JSON array or, if asJSON is false, as a table with the
+// given header and one row per item. An empty table is omitted.
+func printList[T any](w io.Writer, asJSON bool, items []T, header []string, row func(T) []string) error {
+	if asJSON {
+		return printJSON(w, items)
+	}
+	if len(items) == 0 {
+		return nil
+	}
+	rows := [][]string{header}
+	for _, item := range items {
+		rows = append(rows, row(item))
+	}
+	printTable(w, rows)
+	return nil
+}
+
+// printJSON prints a value as indented JSON. A nil slice is printed as [] rather than
+// null, so that scripts can always iterate over a list.
 func printJSON(w io.Writer, v any) error {
+	if list := reflect.ValueOf(v); list.Kind() == reflect.Slice && list.IsNil() {
+		v = []any{}
+	}
 	b, err := json.MarshalIndent(v, "", "    ")
 	if err != nil {
 		return err
