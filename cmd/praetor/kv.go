@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"praetor/api/client"
+	"praetor/internal/lib/shell"
 	"praetor/kv"
 )
 
@@ -39,7 +40,7 @@ shows the -after option that continues the listing.
 
     $ praetor kv get -recurse -limit=1 redis/
     redis/config/connections:5
-    More keys follow; continue with -after="redis/config/connections"`,
+    More keys follow; continue with -after=redis/config/connections`,
 	options: func(fs *flag.FlagSet) action {
 		var o kvGetOptions
 		fs.BoolVar(&o.recurse, "recurse", false, "print all keys under the prefix, with their values")
@@ -119,7 +120,7 @@ func kvGet(ctx context.Context, c *invocation, o kvGetOptions) error {
 // printNextPage tells the user how to continue a listing, if it has another page.
 func printNextPage(c *invocation, after string) {
 	if after != "" {
-		fmt.Fprintf(c.stderr, "More keys follow; continue with -after=%q\n", after)
+		fmt.Fprintf(c.stderr, "More keys follow; continue with -after=%s\n", shell.Quote(after))
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"praetor/internal/agent/durable"
 	"praetor/internal/agent/telemetry"
 	"praetor/internal/lib/entropy"
+	"praetor/internal/lib/shell"
 	"praetor/internal/lib/textfile"
 	"praetor/internal/server"
 	"praetor/internal/state"
@@ -192,9 +193,9 @@ func (a *serverAgent) checkDivergence(recovering bool) error {
 func (a *Agent) divergenceError(reason string) error {
 	return fmt.Errorf(`%s.
 This server has stopped, and its log is preserved. To save its data, run
-    praetor operator raft recover -data-dir=%s -save=%s-diverged.snap
+    praetor operator raft recover -data-dir=%s -save=%s
 Then, to rejoin the cluster, remove the directory %s and start the server again.
-To keep this server's history instead, read %s`, reason, a.data.file(), a.cfg.Node.Name, a.data.file("raft"), recoveryDocs)
+To keep this server's history instead, read %s`, reason, shell.Quote(a.data.file()), shell.Quote(a.cfg.Node.Name+"-diverged.snap"), a.data.file("raft"), recoveryDocs)
 }
 
 // peersFileEntry is an element of peers.json.
