@@ -84,8 +84,6 @@ func checkPaging(q query, prefix string) error {
 		return Invalidf("Cannot specify ?limit or ?after with ?changes: a partial list of changes cannot be applied")
 	case !q.flag("keys") && !q.flag("recurse"):
 		return Invalidf("Invalid use of ?limit or ?after: they require ?keys or ?recurse")
-	case q.text("limit") != "" && q.number("limit") == 0:
-		return Invalidf("Invalid ?limit: it must be at least 1; omit it to list everything")
 	case after != "" && !strings.HasPrefix(after, prefix):
 		return Invalidf("Invalid ?after: %.100q does not begin with the prefix %.100q; pass the last name of the previous page", after, prefix)
 	}

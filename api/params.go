@@ -26,6 +26,7 @@ const (
 	flag                  // ?name or ?name=true; ?name=false is the same as omitting it
 	boolean               // ?name=true or ?name=false; the value is required
 	number                // an unsigned 64-bit integer
+	positive              // a number other than 0
 	duration              // "10s", "5m"
 	pair                  // key:value; may be repeated
 	defaultOnly           // "default" or empty; no other value is supported
@@ -75,6 +76,7 @@ var paramTypeHints = map[paramType]string{
 	flag:        "true or false, or no value for true",
 	boolean:     "true or false",
 	number:      "a number between 0 and 18446744073709551615",
+	positive:    "a number between 1 and 18446744073709551615",
 	duration:    "a duration such as 10s or 5m",
 	pair:        "a pair such as key:value",
 	defaultOnly: "default or an empty value, because Praetor does not support namespaces, partitions or peers",
@@ -108,7 +110,7 @@ func parseQuery(raw string, m method, isDelete bool) (query, error) {
 		}
 		switch {
 		case containsWord(commonParams, name) || containsWord(m.params, name):
-			if err := checkValues(name, values[name], isDelete && containsWord(m.params, name)); err != nil {
+			if err := checkValues(name, m.paramType(name), values[name], isDelete && containsWord(m.params, name)); err != nil {
 				return query{}, err
 			}
 		case suggestion != "" && (isRead(m.name) || !isDelete && !containsWord(writeGuards, suggestion)):
@@ -140,13 +142,21 @@ func withoutNamespace(u *url.URL) string {
 	return strings.Join(slices.DeleteFunc(strings.Split(u.RawQuery, "&"), func(p string) bool { return strings.HasPrefix(p, "ns=") }), "&")
 }
 
+// paramType returns the type of one of m's parameters. The size of a page must be
+// positive, whereas Consul's other uses of ?limit accept 0 or nothing for no limit.
+func (m method) paramType(name string) paramType {
+	if name == "limit" && containsWord(m.params, "after") {
+		return positive
+	}
+	return knownParams[name]
+}
+
 // checkValues validates the values of a parameter. As in Consul, a flag may have any
 // value; Python, for example, sends a valueless flag as ?recurse=None. If strict is
 // set, a flag's value must be recognizably true or false.
-func checkValues(name string, values []string, strict bool) error {
-	typ := knownParams[name]
+func checkValues(name string, typ paramType, values []string, strict bool) error {
 	for _, v := range values {
-		if !typ.accepts(v, strict) && (v != "" || !containsWord(blankAllowedParams, name)) {
+		if !typ.accepts(v, strict) && (v != "" || typ == positive || !containsWord(blankAllowedParams, name)) {
 			return Invalidf("Invalid value %q for parameter %q: expected %s", v, name, paramTypeHints[typ])
 		}
 	}
@@ -198,6 +208,9 @@ func (t paramType) accepts(v string, strict bool) bool {
 		return recognized && v != ""
 	case number:
 		_, err = strconv.ParseUint(v, 10, 64)
+	case positive:
+		n, err := strconv.ParseUint(v, 10, 64)
+		return err == nil && n > 0
 	case duration:
 		var d time.Duration
 		d, err = time.ParseDuration(v)

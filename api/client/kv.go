@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"praetor/kv"
 )
@@ -76,6 +77,9 @@ func (k KV) KeysPage(ctx context.Context, prefix, separator string, p PageOption
 func readPage[T any](ctx context.Context, c *Client, prefix string, v url.Values, p PageOptions, nameOf func(T) string) (Page[T], QueryMeta, error) {
 	if p.Limit < 0 {
 		return Page[T]{}, QueryMeta{}, fmt.Errorf("list keys under %q: the limit is %d, but must not be negative", prefix, p.Limit)
+	}
+	if p.After != "" && !strings.HasPrefix(p.After, prefix) {
+		return Page[T]{}, QueryMeta{}, fmt.Errorf("list keys under %q: cannot start after %q, which does not begin with the prefix", prefix, p.After)
 	}
 	if p.Limit > 0 {
 		v.Set("limit", strconv.Itoa(p.Limit))

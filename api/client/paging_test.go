@@ -50,5 +50,8 @@ func TestPagesCoverAllKeys(t *testing.T) {
 		if _, _, err := c.KV.KeysPage(t.Context(), "", "", client.PageOptions{Limit: -1}, client.QueryOptions{}); err == nil {
 			t.Error("a negative limit was accepted")
 		}
+		if _, _, err := c.KV.KeysPage(t.Context(), "b/", "", client.PageOptions{After: "a"}, client.QueryOptions{}); err == nil {
+			t.Errorf("%s: a name outside the prefix was accepted", name)
+		}
 	}
 }
