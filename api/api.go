@@ -44,6 +44,10 @@ type Config struct {
 	MetricsHost string
 	// NoCache disables the cache. ?cached is still accepted but has no effect.
 	NoCache bool
+	// ServersLostAt returns the time since which a client agent has known no live
+	// server, or the zero time if it knows one. Cached responses age from then on. It
+	// may be nil.
+	ServersLostAt func() time.Time
 	// Context stops the background refresh of cached responses when it is canceled. If
 	// nil, the refresh is never stopped.
 	Context context.Context
@@ -124,6 +128,7 @@ func New(cfg Config) *API {
 		a.agentRoutes(), a.agentLogRoutes(), a.eventRoutes(), a.agentServiceRoutes(), a.agentCheckRoutes(),
 		a.agentHealthRoutes(), a.operatorRoutes(), a.usageRoutes(), a.autopilotRoutes(), a.keyringRoutes(), a.coordinateRoutes(), a.snapshotRoutes(), a.aclRoutes())
 	a.cache = cache.New[string, *bufferedResponse](cfg.Context, cacheLimits, cfg.Jitter)
+	a.cache.ServersLostAt = cfg.ServersLostAt
 	return a
 }
 

@@ -25,6 +25,8 @@ type clientAgent struct {
 	agent      *api.API
 	requests   atomic.Int64 // number of requests forwarded to the server
 	serverDown atomic.Bool
+	serverHung atomic.Bool
+	lostAt     time.Time // when gossip declared the server failed
 }
 
 func runCacheTest(t *testing.T, test func(c *clientAgent)) {
@@ -36,8 +38,13 @@ func runCacheTest(t *testing.T, test func(c *clientAgent)) {
 		c := &clientAgent{t: t, store: apitest.NewStore()}
 		c.server = api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: c.store, Jitter: noJitter, Context: ctx})
 		c.agent = api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Jitter: noJitter, Context: ctx,
+			ServersLostAt: func() time.Time { return c.lostAt },
 			Forward: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				c.requests.Add(1)
+				if c.serverHung.Load() {
+					<-r.Context().Done()
+					return
+				}
 				if c.serverDown.Load() {
 					http.Error(w, "No cluster leader", http.StatusInternalServerError)
 					return
@@ -161,6 +168,24 @@ func TestCachedResponseAgesWhileServersAreUnreachable(t *testing.T) {
 		if w := c.get(cachedWeb, "max-age=soon", "", ""); w.Code != http.StatusBadRequest {
 			t.Errorf("got %d for a bad header, want 400", w.Code)
 		}
+	})
+}
+
+func TestCachedResponseAgesAndIsPromptWhileServersHang(t *testing.T) {
+	runCacheTest(t, func(c *clientAgent) {
+		c.get(cachedWeb, "", "MISS", "")
+		c.serverHung.Store(true)
+		time.Sleep(10 * time.Second)
+		c.lostAt = time.Now()
+		time.Sleep(5 * time.Second)
+		c.get(cachedWeb, "", "HIT", "5")
+		start := time.Now()
+		if w := c.get(cachedWeb, "max-age=1, stale-if-error=600", "HIT", "5"); w.Code != http.StatusOK || time.Since(start) != 250*time.Millisecond {
+			t.Errorf("got %d after %v, want 200 after 250ms", w.Code, time.Since(start))
+		}
+		c.serverHung.Store(false)
+		c.get(cachedWeb, "max-age=1, stale-if-error=600", "MISS", "")
+		c.get(cachedWeb, "", "HIT", "0")
 	})
 }
 

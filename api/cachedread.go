@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"strconv"
 	"strings"
@@ -38,12 +39,14 @@ func (a *API) readCached(c *call) (any, error) {
 	hit := e.Watched && directives.allowsAge(a.entryAge(e))
 	if !hit {
 		sent := time.Now()
-		resp := a.fetch(c.r.Context(), r)
+		resp, gaveUp := a.revalidate(c.r.Context(), r, e, directives)
 		switch {
-		case resp.cacheable():
+		case resp.cacheable() && !gaveUp: // a canceled response may be truncated
 			if e, _ = a.cache.Put(key, resp.result(key), sent, a.watchFor(key, r)); !e.Watched {
 				return a.bypassCache(c, r, e.Value)
 			}
+		case gaveUp:
+			hit = true
 		case e.Watched && resp.status >= http.StatusInternalServerError && a.entryAge(e) <= directives.staleIfError:
 			hit = true
 		case resp.tooLarge:
@@ -77,6 +80,22 @@ func (a *API) readCached(c *call) (any, error) {
 		h.Set("Age", strconv.FormatInt(int64(a.entryAge(e)/time.Second), 10))
 	}
 	return relayedResponse{e.Value}, nil
+}
+
+// revalidateWait is how long a request waits for servers that are already failing, if it
+// accepts the cached response instead.
+const revalidateWait = 250 * time.Millisecond
+
+// revalidate fetches a response to replace e. It gives up early if e's watch is failing
+// and stale-if-error permits e.
+func (a *API) revalidate(ctx context.Context, r *http.Request, e cachedResponse, cc cacheControl) (resp *bufferedResponse, gaveUp bool) {
+	if !e.Watched || e.FailingSince.IsZero() || a.entryAge(e)+revalidateWait > cc.staleIfError {
+		return a.fetch(ctx, r), false
+	}
+	ctx, cancel := context.WithTimeout(ctx, revalidateWait)
+	defer cancel()
+	resp = a.fetch(ctx, r)
+	return resp, ctx.Err() != nil
 }
 
 // bypassCache serves a request without the cache. A blocking query waits on a server

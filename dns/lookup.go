@@ -109,7 +109,12 @@ func (l *lookup) apexRecords(ctx context.Context) ([]record, error) {
 		return found, nil
 	}
 	ns, err := l.nameServers(ctx)
-	return append(found, ns...), err
+	if err != nil { // the agent still serves the zone, but resolvers must not cache this
+		if ns = l.selfAsNameServer(0); len(ns) == 0 {
+			return nil, err
+		}
+	}
+	return append(found, ns...), nil
 }
 
 // nameServers returns NS records for up to maxNameServers servers, or for this agent if
@@ -136,11 +141,20 @@ func (l *lookup) nameServers(ctx context.Context) ([]record, error) {
 		rr := &dns.NS{Hdr: header(l.owner, dns.TypeNS, ttl), Ns: name}
 		found = append(found, record{answer: []dns.RR{rr}, addrs: l.targetAddrs(ctx, endpoint{target: name, ips: ips}, ttl)})
 	}
-	if name, ok := hostFQDN(l.h.cfg.NodeName, "node", dc, l.zone); ok && len(found) == 0 {
-		rr := &dns.NS{Hdr: header(l.owner, dns.TypeNS, ttl), Ns: name}
-		found = append(found, record{answer: []dns.RR{rr}})
+	if len(found) == 0 {
+		return l.selfAsNameServer(ttl), nil
 	}
 	return found, nil
+}
+
+// selfAsNameServer returns an NS record for this agent, unless its name is not a valid
+// host name.
+func (l *lookup) selfAsNameServer(ttl uint32) []record {
+	name, ok := hostFQDN(l.h.cfg.NodeName, "node", l.h.cfg.Datacenter, l.zone)
+	if !ok {
+		return nil
+	}
+	return []record{{answer: []dns.RR{&dns.NS{Hdr: header(l.owner, dns.TypeNS, ttl), Ns: name}}}}
 }
 
 // nodeRecords returns the records for a node. It ignores the node's health, because a

@@ -217,6 +217,22 @@ func TestZoneHasAtMostThreeNSRecords(t *testing.T) {
 	}
 }
 
+// serverless is a Source that cannot look up services.
+type serverless struct{ Source }
+
+func (serverless) Service(context.Context, string, string) ([]catalog.Instance, error) {
+	return nil, errUnavailable
+}
+
+func TestZoneNamesThisAgentDuringOutage(t *testing.T) {
+	cfg := DefaultConfig()
+	cfg.NodeName, cfg.TTL.Node = "a1", time.Minute
+	r := mustReply(t, cfg, serverless{}, newQuery("consul.", dns.TypeNS))
+	if len(r.Answer) != 1 || r.Answer[0].String() != "consul.\t0\tIN\tNS\ta1.node.dc1.consul." {
+		t.Errorf("got\n%s\nwant an NS record for a1 with a TTL of 0", r)
+	}
+}
+
 // configWithRecursors returns a Config with n recursors, all simulated by exchange.
 func configWithRecursors(n int, exchange Exchange) Config {
 	cfg := DefaultConfig()

@@ -260,7 +260,7 @@ func (a *Agent) newAPI(ctx context.Context, guard *access.Guard) *api.API {
 		c.Store, c.Datacenters, c.Elsewhere = aclModeStore{a.server.driver, a.checkACLMode}, a.server.datacenters, a.server.failoverTargets
 		c.AskDatacenter = a.server.datacenters.Do
 	} else {
-		c.Forward = a.client.servers.Proxy()
+		c.Forward, c.ServersLostAt = a.client.servers.Proxy(), a.client.servers.LostAt
 	}
 	return api.New(c)
 }

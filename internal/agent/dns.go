@@ -79,11 +79,15 @@ func (a *Agent) serveDNS(ls *listeners) {
 
 // buildLookups creates the source of all DNS lookups.
 func (a *Agent) buildLookups(ctx context.Context) {
-	a.lookups = lookup.New(ctx, a.lookupConfig(), lookup.Options{
+	opts := lookup.Options{
 		Datacenter: a.cfg.Node.Datacenter, Local: a.cluster, HasState: a.server != nil,
 		API:         http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.api.ServeHTTP(w, r) }), // a.api is set later
 		Permissions: (&dnsPermissions{Agent: a}).fingerprint, Rand: a.opts.Rand, Log: a.log,
-	})
+	}
+	if a.server == nil {
+		opts.ServersLostAt = a.client.servers.LostAt
+	}
+	a.lookups = lookup.New(ctx, a.lookupConfig(), opts)
 }
 
 // lookupConfig returns the settings that control how DNS lookups read the catalog.

@@ -1,10 +1,21 @@
 package faulttest
 
 import (
+	"slices"
 	"time"
 
 	"github.com/miekg/dns"
 )
+
+// dnsOutages assert exactly what an agent has cached, so each needs a cluster of its own.
+var dnsOutages = []fault{
+	{"resolve DNS names with no server", resolveDuringOutage, func(l layout) bool {
+		return hasTwoDatacenters(l) && (!l.hasACLs() || l.DownPolicy == "extend-cache" && l.CopyTokens)
+	}},
+	{"narrow the DNS token and stop all servers", revokeBeforeOutage, func(l layout) bool {
+		return slices.Equal(l.Servers, []int{3}) && (l.DownPolicy == "deny" || l.DownPolicy == "extend-cache")
+	}},
+}
 
 // wantKnownNames checks that the user's agent resolves every kind of name within limit,
 // and that a deregistered service stays absent.
@@ -124,4 +135,23 @@ func revokeBeforeOutage(in *incident) {
 	}
 	in.sleep(tokenTTL)
 	dig(unchanged, "baseline.service").wantStatus(map[bool]int{false: 200, true: 500}[in.DownPolicy == "deny"])
+}
+
+// readCachedDuringOutage checks that a cached response ages while the servers hang, and
+// that stale-if-error does not wait for them, whether they hang or are dead.
+func readCachedDuringOutage(in *incident) {
+	const path = "health/service/baseline?cached"
+	u := in.viaAgent(in.dc.nodes[len(in.dc.nodes)-1]).withoutThinkTime().asserting(boundedStale)
+	want := func() {
+		r := u.withHeader("Cache-Control", "max-age=1, stale-if-error=600").send("GET", path, nil).wantOK()
+		if r.header.Get("Age") == "0" || r.received.Sub(r.sent) > time.Second {
+			u.failf("%v with Age %s; want a prompt response that has aged", r, r.header.Get("Age"))
+		}
+	}
+	u.get(path)
+	in.partition(in.dc.servers, without(in.nodes, in.dc.servers...), 0)
+	in.sleep(30 * time.Second)
+	want()
+	in.powerOff(in.dc.servers...)
+	want()
 }

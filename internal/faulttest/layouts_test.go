@@ -41,6 +41,7 @@ func TestProceduresInChosenLayouts(t *testing.T) {
 		{"DNS during an outage with use_cache", layout{Servers: []int{3, 1}, Encryption: "key", DownPolicy: "extend-cache", CopyTokens: true, CacheDNS: true}, 2, resolveDuringOutage},
 		{"DNS token during an outage", layout{Servers: []int{3}, Encryption: "none", DownPolicy: "extend-cache"}, 1, revokeBeforeOutage},
 		{"DNS token during an outage with deny", layout{Servers: []int{3}, Encryption: "none", DownPolicy: "deny", CacheDNS: true}, 1, revokeBeforeOutage},
+		{"cached reads during an outage", threeServers, 1, readCachedDuringOutage},
 		{"recover twice", fiveServers, 2, recoverTwice},
 		{"recover twice in a partition", threeServers, 2, recoverTwicePartitioned},
 		{"recover a healthy cluster", threeServers, 2, recoverNeedlessly},
@@ -60,14 +61,7 @@ func TestProceduresInChosenLayouts(t *testing.T) {
 	} {
 		for seed := range testdepth.Pick(1, 1, c.seeds) {
 			t.Run(fmt.Sprint(c.name, "/", seed), func(t *testing.T) {
-				r := simulate(t, seed, c.layout, func(o *operator) {
-					o.setUp()
-					o.markUnstable()
-					o.locked(func() { o.injected = append(o.injected, c.name) })
-					in := &incident{operator: o, user: o.inDC(o.dcs[0])}
-					in.leader = in.findLeader()
-					c.inject(in)
-				})
+				r := simulateAlone(t, seed, c.layout, fault{name: c.name, inject: c.inject})
 				switch {
 				case r.failure == nil:
 				case r.failure.known != nil:

@@ -42,11 +42,7 @@ func TestRandomFaults(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))
 			l := randomLayout(rng)
-			plan := randomPlan(rng, l)
-			if *faultFlag != "" {
-				plan = planMatching(t, rng, l, *faultFlag)
-			}
-			r := simulate(t, seed, l, func(o *operator) { o.runPlan(plan) })
+			r := simulateSeed(t, seed, l, rng)
 			if r.failure == nil {
 				return
 			}
@@ -61,6 +57,42 @@ func TestRandomFaults(t *testing.T) {
 			t.Error(report)
 		})
 	}
+}
+
+// simulateSeed runs the DNS outages that apply to l, and then a random plan. It returns
+// the first run that fails, or else the last.
+func simulateSeed(t *testing.T, seed uint64, l layout, rng *rand.Rand) *run {
+	r, onlyDNS := new(run), false
+	for _, f := range dnsOutages {
+		if !strings.Contains(f.name, *faultFlag) {
+			continue
+		}
+		if onlyDNS = *faultFlag != ""; f.requires(l) {
+			if r = simulateAlone(t, seed, l, f); r.failure != nil {
+				return r
+			}
+		}
+	}
+	if onlyDNS {
+		return r
+	}
+	plan := randomPlan(rng, l)
+	if *faultFlag != "" {
+		plan = planMatching(t, rng, l, *faultFlag)
+	}
+	return simulate(t, seed, l, func(o *operator) { o.runPlan(plan) })
+}
+
+// simulateAlone injects f into the first datacenter of a new cluster without workloads.
+func simulateAlone(t *testing.T, seed uint64, l layout, f fault) *run {
+	return simulate(t, seed, l, func(o *operator) {
+		o.setUp()
+		o.markUnstable()
+		o.locked(func() { o.injected = append(o.injected, f.name) })
+		in := &incident{operator: o, user: o.inDC(o.dcs[0])}
+		in.leader = in.findLeader()
+		f.inject(in)
+	})
 }
 
 // planMatching returns a plan with a single fault whose name contains substr.

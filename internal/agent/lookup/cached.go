@@ -27,12 +27,16 @@ const (
 	unwatchedMaxAge = time.Second
 	maxRefetches    = 4 // see tryRefetch
 
+	deniedLogInterval = time.Minute
+
 	// A fallback must serve any tag and record type, so it needs the whole result. A
 	// result with more than largeResult instances is too costly to fetch for every
 	// lookup. Until it is wholeMaxAge old, lookups ask the server for a sample instead.
 	largeResult = 32
 	wholeMaxAge = 10 * time.Second
 )
+
+var errWatchFailing = errors.New("the blocking query for a cached result is failing")
 
 // caches reports whether results for k are cached.
 func (s *Source) caches(cfg *Config, k key) bool {
@@ -41,6 +45,23 @@ func (s *Source) caches(cfg *Config, k key) bool {
 
 // lookup serves r from a server or from the cache.
 func (s *Source) lookup(ctx context.Context, r request) (answer, error) {
+	a, err := s.resolve(ctx, r)
+	if err != nil && acl.IsForbidden(err) {
+		s.logDenied(r, err)
+	}
+	return a, err
+}
+
+// logDenied explains a SERVFAIL that a token caused, at most once per deniedLogInterval.
+func (s *Source) logDenied(r request, err error) {
+	now, last := time.Now(), s.deniedAt.Load()
+	if (last == nil || now.Sub(*last) >= deniedLogInterval) && s.deniedAt.CompareAndSwap(last, &now) {
+		s.Log.Warn("dns: lookup failed because its token was rejected; check acl.tokens.dns, or the prepared query's token",
+			"datacenter", r.dc, "name", r.name, "error", err)
+	}
+}
+
+func (s *Source) resolve(ctx context.Context, r request) (answer, error) {
 	cfg := s.cfg.Load()
 	cached, tokenCurrent := s.caches(cfg, r.key), true
 	if cached && s.Permissions != nil {
@@ -68,6 +89,7 @@ func (s *Source) lookup(ctx context.Context, r request) (answer, error) {
 	case last.Watched && !last.FailingSince.IsZero() && tokenCurrent:
 		// After an outage, all watched names are in this state at once.
 		if !s.tryRefetch() {
+			s.suspect(r, errWatchFailing)
 			return s.serveStale(r, last), nil
 		}
 		defer s.endRefetch()
@@ -125,7 +147,7 @@ func (s *Source) lookupKnown(ctx context.Context, r request) (answer, error) {
 		go s.updateSlowly(r.whole())
 	}
 	last, known := s.cache.Get(r.key)
-	s.suspect(r, last.Age, err)
+	s.suspect(r, err)
 	if !known || last.Age > s.cfg.Load().MaxStale {
 		return answer{}, err
 	}
@@ -177,13 +199,7 @@ func (s *Source) update(ctx context.Context, r request) (answer, error) {
 		return answer{}, err
 	}
 	if r.limit > 0 {
-		if a.isEmpty() && len(r.filter.Tags) == 0 && !r.filter.IPv6 && !r.client.IPv6 {
-			return s.update(ctx, r.whole()) // the cached instances must not come back
-		}
-		if last, known := s.cache.Get(r.key); known && last.Age < staleness && last.Value.isOrderedFor(r) {
-			return last.Value, nil
-		}
-		return a, nil
+		return s.reconcile(ctx, r, a, staleness)
 	}
 	if a.isEmpty() && a.query != nil && a.query.Execution.Silent > 0 {
 		// The query has no instances of its own, and cannot reach its failover targets.
@@ -191,6 +207,9 @@ func (s *Source) update(ctx context.Context, r request) (answer, error) {
 		if last, _ := s.cache.Get(r.key); last.Value.hasFailedOver(r.dc) {
 			return answer{}, errIncomplete
 		}
+	}
+	if a.instanceCount() > largeResult && r.dc == s.Datacenter && !s.cfg.Load().UseCache { // later lookups are sampled
+		a = a.indexed()
 	}
 	var w *cache.Watch[answer]
 	if s.watches(r.key) && !a.isEmpty() { // anyone can make up names that do not exist

@@ -2,10 +2,12 @@ package lookup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -128,8 +130,48 @@ func TestOutageIsWaitedForAndLoggedOnce(t *testing.T) {
 		time.Sleep(fetchTimeout + probePause)
 		synctest.Wait()
 		r.want("web", "", 2, 0)
-		if log := r.log.String(); strings.Count(log, "\n") != 2 || !strings.Contains(log, "oldest_age=1m0s") || r.gauge("age_seconds") != 0 {
+		if log := r.log.String(); strings.Count(log, "\n") != 2 || !strings.Contains(log, "served_from_cache=2 oldest_age=1m0s") || r.gauge("age_seconds") != 0 {
 			t.Errorf("age = %v, want 0 and two lines in the log:\n%s", r.gauge("age_seconds"), log)
+		}
+	})
+}
+
+func TestOutageLogReportsThatNothingWasServed(t *testing.T) {
+	withRemote(t, Config{MaxStale: time.Second}, func(r *remote) {
+		r.set(remoteState{delay: hang})
+		r.suspect(newRequest(kindService, "dc2", "web"), errors.Join(errors.New("a"), errors.New("b")))
+		time.Sleep(time.Second)
+		synctest.Wait()
+		if log := r.log.String(); !strings.HasSuffix(log, `max_stale=1s error="a; b" served_from_cache=0`+"\n") {
+			t.Errorf("log:\n%s", log)
+		}
+	})
+}
+
+func TestWatchedNameReportsOutageOnceGossipLosesServers(t *testing.T) {
+	withRemote(t, Config{MaxStale: time.Hour, UseCache: true}, func(r *remote) {
+		r.want("web", "", 1, 0)
+		r.set(remoteState{delay: hang})
+		time.Sleep(10 * time.Second)
+		r.want("web", "", 1, 0)
+		r.cache.ServersLostAt = time.Now
+		r.want("web", "", 1, fallbackWait)
+		time.Sleep(1250 * time.Millisecond)
+		if r.want("web", "", 1, 0); r.gauge("outages") != 1 || r.gauge("age_seconds") != 12 {
+			t.Errorf("%v outages with age %v, want 1 with age 12", r.gauge("outages"), r.gauge("age_seconds"))
+		}
+	})
+}
+
+func TestRejectedTokenIsLoggedOncePerInterval(t *testing.T) {
+	withRemote(t, Config{}, func(r *remote) {
+		r.set(remoteState{status: 403})
+		for range 4 {
+			r.want("web", "s3cret", failure, 0)
+			time.Sleep(deniedLogInterval / 2)
+		}
+		if log := r.log.String(); strings.Count(log, "token was rejected") != 2 || strings.Contains(log, "s3cret") {
+			t.Errorf("want two lines without the secret:\n%s", log)
 		}
 	})
 }
@@ -226,23 +268,70 @@ type largeService struct {
 	dns.Source
 	instances []catalog.Instance
 	wholes    int // reads of the whole service
+	err       error
 }
 
-func (l *largeService) Service(context.Context, string, string) ([]catalog.Instance, error) {
-	l.wholes++
-	return l.instances, nil
+func (l *largeService) Service(_ context.Context, _, name string) ([]catalog.Instance, error) {
+	if name == "web" { // rather than a probe
+		l.wholes++
+	}
+	return l.instances, l.err
 }
 
-func (l *largeService) Sample(_ context.Context, _ *rand.Rand, _, _ string, _ catalog.Filter, limit int) (catalog.Sample, error) {
-	return catalog.Sample{Instances: l.instances[:min(limit, len(l.instances))], Partial: limit < len(l.instances)}, nil
+func (l *largeService) Sample(_ context.Context, _ *rand.Rand, _, _ string, f catalog.Filter, limit int) (catalog.Sample, error) {
+	return catalog.SampleOf(l.instances, f, limit, rand.New(rand.NewPCG(1, 1))), l.err
+}
+
+// newLargeService returns 100 instances. The first three have the tag V1 and an IPv6
+// address.
+func newLargeService() *largeService {
+	l := new(largeService)
+	for i := range 100 {
+		s := &catalog.Service{ID: fmt.Sprint(i)}
+		if i < 3 {
+			s.Tags, s.Address = []string{"V1"}, "2001:db8::1"
+		}
+		l.instances = append(l.instances, catalog.Instance{Node: new(catalog.Node), Service: s})
+	}
+	return l
+}
+
+func TestOutageDoesNotUndoCompleteSample(t *testing.T) {
+	for _, c := range []struct {
+		filter catalog.Filter
+		limit  int
+	}{{catalog.Filter{}, 200}, {catalog.Filter{Tags: []string{"v1"}}, 8}, {catalog.Filter{IPv6: true}, 8}} {
+		synctest.Test(t, func(t *testing.T) {
+			local := newLargeService()
+			s := New(t.Context(), Config{MaxStale: time.Hour}, Options{Datacenter: "dc1", Local: local, Log: slog.New(slog.DiscardHandler)})
+			c.filter.Health = catalog.NotCritical
+			want := func(first string, wholes int) {
+				t.Helper()
+				got, err := s.Sample(t.Context(), nil, "dc1", "web", c.filter, c.limit)
+				var ids []string
+				for e := range (answer{instances: got.Instances}).matches(c.filter) {
+					ids = append(ids, e.id)
+				}
+				if err != nil || slices.Min(ids) != first || local.wholes != wholes {
+					t.Fatalf("%+v: %v after %d whole reads (error: %v), want IDs from %s after %d", c, ids, local.wholes, err, first, wholes)
+				}
+			}
+			want("0", 1)
+			want("0", 1)
+			local.instances = slices.Clone(local.instances)
+			local.instances[0].Checks = []*catalog.Check{{Status: catalog.Critical}}
+			want("1", 2)
+			local.instances = slices.Concat(local.instances[2:10], local.instances[20:])
+			want("2", 3)
+			local.err = errors.New("no server")
+			want("2", 3)
+		})
+	}
 }
 
 func TestLargeServiceIsRarelyFetchedWhole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		local := new(largeService)
-		for range 100 {
-			local.instances = append(local.instances, catalog.Instance{Service: new(catalog.Service)})
-		}
+		local := newLargeService()
 		s := New(t.Context(), Config{MaxStale: time.Hour}, Options{Datacenter: "dc1", Local: local})
 		want := func(instances, wholes int) {
 			t.Helper()

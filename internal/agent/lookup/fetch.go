@@ -62,7 +62,8 @@ func newRequest(k kind, dc, name string) request {
 // An answer is the result of a request. Only the field for the request's kind is set.
 type answer struct {
 	instances   []catalog.Instance
-	partial     bool // whether instances is only a sample
+	partial     bool                          // whether instances is only a sample
+	subsets     map[subset][]catalog.Instance // of a large cached result
 	node        *catalog.Node
 	holders     dns.Holders
 	query       *dns.QueryAnswer

@@ -2,6 +2,7 @@ package lookup
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"time"
 
@@ -43,7 +44,11 @@ func (s *Source) outageOf(dc string) *outage {
 // serveStale records that r is served from a result that no server has confirmed.
 func (s *Source) serveStale(r request, last cache.Item[answer]) answer {
 	s.stale.Add(1)
-	if o := s.outageOf(r.dc); o != nil {
+	o := s.outageOf(r.dc)
+	if v, suspected := s.outages.Load(r.dc); o == nil && suspected {
+		o = v.(*outage)
+	}
+	if o != nil {
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		o.served++
@@ -52,10 +57,9 @@ func (s *Source) serveStale(r request, last cache.Item[answer]) answer {
 	return last.Value
 }
 
-// suspect starts probing the datacenter of r, which has failed with cause and has a
-// cached result of the given age.
-func (s *Source) suspect(r request, age time.Duration, cause error) {
-	o := &outage{oldest: age}
+// suspect starts probing the datacenter of r, which has failed with cause.
+func (s *Source) suspect(r request, cause error) {
+	o := new(outage)
 	if _, probing := s.outages.LoadOrStore(r.dc, o); !probing {
 		go s.track(r.key, o, cause)
 	}
@@ -67,7 +71,7 @@ func (s *Source) cancelIfOutage(ctx context.Context, cancel context.CancelFunc, 
 	// Other datacenter names may be made up, and an agent without results may still be
 	// joining its cluster.
 	if r.dc == s.Datacenter && s.cache.Usage().Entries > 0 {
-		s.suspect(r, 0, context.DeadlineExceeded)
+		s.suspect(r, context.DeadlineExceeded)
 	}
 	select {
 	case <-time.After(fallbackWait + 50*time.Millisecond): // just after track has decided
@@ -98,17 +102,23 @@ func (s *Source) track(k key, o *outage, cause error) {
 	}
 	o.mu.Lock()
 	o.confirmed = true
-	age := o.oldest
 	o.mu.Unlock()
-	s.Log.Warn("dns: no server responds; serving the last known results", "datacenter", k.dc, "age", age.Round(time.Millisecond), "error", cause)
+	s.Log.Warn("dns: no server responds; only names with a cached result within max_stale resolve",
+		o.logAttrs("datacenter", k.dc, "max_stale", s.cfg.Load().MaxStale, "error", strings.ReplaceAll(cause.Error(), "\n", "; "))...)
 	<-recovered
-	o.mu.Lock()
-	served, age := o.served, o.oldest
-	o.mu.Unlock()
 	if s.ctx.Err() == nil {
-		s.Log.Info("dns: the servers respond again", "datacenter", k.dc, "outage", time.Since(start).Round(time.Millisecond),
-			"served_from_cache", served, "oldest_age", age.Round(time.Millisecond))
+		s.Log.Info("dns: the servers respond again", o.logAttrs("datacenter", k.dc, "outage", time.Since(start).Round(time.Millisecond))...)
 	}
+}
+
+// logAttrs appends to attrs what has been served from the cache so far.
+func (o *outage) logAttrs(attrs ...any) []any {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if attrs = append(attrs, "served_from_cache", o.served); o.served > 0 {
+		attrs = append(attrs, "oldest_age", o.oldest.Round(time.Millisecond))
+	}
+	return attrs
 }
 
 // probe reports whether the datacenter of k serves a small lookup.

@@ -23,11 +23,13 @@ func (a answer) isEmpty() bool {
 	return a.node == nil && a.instanceCount()+len(a.holders.Nodes)+len(a.holders.Services)+len(a.datacenters) == 0
 }
 
-func (a answer) instanceCount() int {
+func (a answer) instanceCount() int { return len(a.allInstances()) }
+
+func (a answer) allInstances() []catalog.Instance {
 	if a.query != nil {
-		return len(a.query.Execution.Instances)
+		return a.query.Execution.Instances
 	}
-	return len(a.instances)
+	return a.instances
 }
 
 // result returns a in the form in which it is cached under k.
@@ -52,11 +54,15 @@ const (
 	rowSize    = 256 // a node, service or check
 	mapSize    = 320
 	stringSize = 16
+	memberSize = 64 // an instance in a subset
 )
 
 // size estimates the memory that a refers to, in bytes.
 func (a answer) size() int {
 	n := instancesSize(a.instances) + nodeSize(a.node) + stringsSize(a.holders.Services...) + stringsSize(a.datacenters...)
+	for _, members := range a.subsets {
+		n += memberSize * (1 + len(members))
+	}
 	for _, node := range a.holders.Nodes {
 		n += nodeSize(node)
 	}

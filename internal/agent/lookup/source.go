@@ -41,8 +41,11 @@ type Options struct {
 	// at all after an error. If the permissions are not current, it is used only when no
 	// server responds. Permissions may be nil.
 	Permissions func(ctx context.Context) (fingerprint string, current bool, err error)
-	Rand        entropy.Source
-	Log         *slog.Logger
+	// ServersLostAt returns the time since which gossip has shown no live server, or
+	// the zero time. It may be nil.
+	ServersLostAt func() time.Time
+	Rand          entropy.Source
+	Log           *slog.Logger
 }
 
 // A Source is a dns.Source that serves lookups in any datacenter.
@@ -58,12 +61,14 @@ type Source struct {
 	refetches   chan struct{} // see tryRefetch
 	outages     sync.Map      // of *outage, by datacenter
 	hits, stale atomic.Uint64
+	deniedAt    atomic.Pointer[time.Time] // when a denied lookup was last logged
 }
 
 // New returns a Source whose background work runs until ctx is canceled.
 func New(ctx context.Context, cfg Config, opts Options) *Source {
 	opts.Datacenter = strings.ToLower(opts.Datacenter)
 	s := &Source{Options: opts, ctx: ctx, cache: cache.New[key, answer](ctx, cacheLimits, opts.Rand.Duration), refetches: make(chan struct{}, maxRefetches)}
+	s.cache.ServersLostAt = opts.ServersLostAt
 	s.Configure(cfg)
 	return s
 }

@@ -57,7 +57,8 @@ type Servers struct {
 	// epoch, which happens when the cluster is recovered.
 	OnNewEpoch func(roster.Identity)
 
-	sent, failed atomic.Uint64 // request counters
+	sent, failed atomic.Uint64             // request counters
+	lostAt       atomic.Pointer[time.Time] // see LostAt
 
 	// Guarded by sender.mu.
 	list  roster.ServerList
@@ -89,6 +90,15 @@ func (s *Servers) Servers() (identity roster.Identity, addrs []netip.AddrPort) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.list.OwnCluster.Identity, s.list.Addrs()
+}
+
+// LostAt returns the time since which gossip has shown no live server, or the zero time
+// if it shows one.
+func (s *Servers) LostAt() time.Time {
+	if t := s.lostAt.Load(); t != nil {
+		return *t
+	}
+	return time.Time{}
 }
 
 // RoundTrip implements http.RoundTripper. It sends the request to a server, and to
@@ -191,11 +201,15 @@ func (s *Servers) update(members []swim.Member, selfID string) {
 	defer s.mu.Unlock()
 	s.list = next
 	s.pool.Update(next.Servers())
-	if len(s.list.Addrs()) > 0 {
-		select {
-		case <-s.known:
-		default:
-			close(s.known)
-		}
+	if len(s.list.Addrs()) == 0 {
+		now := time.Now()
+		s.lostAt.CompareAndSwap(nil, &now)
+		return
+	}
+	s.lostAt.Store(nil)
+	select {
+	case <-s.known:
+	default:
+		close(s.known)
 	}
 }

@@ -51,6 +51,11 @@ type Item[V any] struct {
 
 // A Cache maps keys to results. It is safe for concurrent use.
 type Cache[K comparable, V any] struct {
+	// ServersLostAt, if set before the first use, returns when the last server was
+	// declared failed, or the zero time if one is alive. A watch cannot tell a hung
+	// server from an idle one, so all watches count as failing from then on.
+	ServersLostAt func() time.Time
+
 	ctx    context.Context
 	limits Limits
 	jitter func(time.Duration) time.Duration
@@ -99,11 +104,20 @@ func (c *Cache[K, V]) Get(key K) (item Item[V], ok bool) {
 	}
 	e.lastUsed = now
 	c.groups[e.Group].order.MoveToFront(e.element)
-	return e.item(now), true
+	return c.item(e, now), true
 }
 
-func (e *entry[K, V]) item(now time.Time) Item[V] {
-	return Item[V]{e.Value, e.Index, now.Sub(e.currentAt), e.stop != nil, e.failingSince, e.changed}
+func (c *Cache[K, V]) item(e *entry[K, V], now time.Time) Item[V] {
+	item := Item[V]{e.Value, e.Index, now.Sub(e.currentAt), e.stop != nil, e.failingSince, e.changed}
+	if !item.Watched || c.ServersLostAt == nil {
+		return item
+	}
+	if lost := c.ServersLostAt(); !lost.IsZero() && (e.failingSince.IsZero() || lost.Before(e.failingSince)) {
+		if item.FailingSince = lost; e.received.After(lost) {
+			item.FailingSince = e.received
+		}
+	}
+	return item
 }
 
 // Put stores the result of a read that was sent at the given time, and starts w unless
@@ -120,7 +134,7 @@ func (c *Cache[K, V]) Put(key K, r Result[V], sent time.Time, w *Watch[V]) (item
 		e = &entry[K, V]{key: key, changed: make(chan struct{})}
 		c.entries[key] = e
 	case e.isNewerThan(r, sent):
-		return e.item(now), true
+		return c.item(e, now), true
 	case !e.failingSince.IsZero() || r.Index < e.Index:
 		c.unwatch(e) // it is backing off, or waiting for an index that no longer exists
 	}
@@ -131,7 +145,7 @@ func (c *Cache[K, V]) Put(key K, r Result[V], sent time.Time, w *Watch[V]) (item
 		c.watches++
 		go c.watch(ctx, e, w, r.Index)
 	}
-	return e.item(now), false
+	return c.item(e, now), false
 }
 
 // isNewerThan reports whether e is newer than the result of a read that was sent at the
