@@ -118,16 +118,18 @@ func (p *pageHandler) watch(ctx context.Context, r *http.Request, position int, 
 		}
 		result.Ask, result.Index = position, next
 		content := append([]byte(result.Error+strconv.Itoa(result.Status)+strconv.FormatBool(result.Leader)+strconv.FormatBool(result.Filtered)), result.Body...)
-		if sum := maphash.Bytes(seed, content); sum != lastHash {
-			lastHash = sum
-			if s.send(result) != nil {
-				return
-			}
+		sum := maphash.Bytes(seed, content)
+		changed := sum != lastHash
+		lastHash = sum
+		if changed && s.send(result) != nil {
+			return
 		}
 		// Limit each query to about 2 MiB per second, so that a large, frequently
 		// changing list is sent less often.
 		pause := 50*time.Millisecond + time.Duration(len(result.Body))*time.Second/(2<<20)
-		if index = next; index == "" {
+		// Some endpoints report an index but never block, so an unchanged result is
+		// paced like a poll too.
+		if index = next; index == "" || !changed {
 			pause = max(pause, pollInterval-time.Since(start))
 		}
 		if result.Status == http.StatusUnauthorized || result.Status == http.StatusForbidden {

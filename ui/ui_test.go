@@ -2,13 +2,17 @@ package ui
 
 import (
 	"bufio"
+	"context"
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // echoAPI stands in for the API and echoes each request's method and URL.
@@ -141,6 +145,25 @@ func TestLiveResumesFromLastIndex(t *testing.T) {
 	if index := <-waits; index != "7" {
 		t.Errorf("second query has index %q, want 7", index)
 	}
+}
+
+// An endpoint such as /v1/operator/usage reports an index that every write advances, but
+// never blocks.
+func TestLivePollsEndpointThatDoesNotBlock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		requests := 0
+		h := New(Config{On: true}, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			requests++
+			w.Header().Set("X-Consul-Index", strconv.Itoa(requests))
+			_, _ = w.Write([]byte("{}"))
+		}))
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "/ui/live?ask=/v1/operator/usage", nil))
+		if requests != 11 {
+			t.Errorf("got %d requests in 10s, want the first and then one per second", requests)
+		}
+	})
 }
 
 // index.html must preload every module. Otherwise each level of imports costs a round

@@ -3,27 +3,25 @@
 
 import {html, nothing} from './vendor/lit-html.js'
 import {app} from './app.js'
-import {encode, link} from './route.js'
+import {kvPath, link} from './route.js'
 import {put, read} from './api.js'
 import {writeCommands} from './copy.js'
 import {showCommands} from './dialog.js'
+import {clearNewKey, drafts, newKey} from './drafts.js'
+import {keyError} from './folder.js'
 import {openPlanDialog} from './folderdialog.js'
 import {withResponse, properties, toast} from './components.js'
-import {bytesFrom, bytesOf, diffLines, hexDump, hexError, hexOf, jsonError, textOf} from './value.js'
+import {bytesFrom, bytesOf, diffLines, hexDump, hexError, hexOf, jsonError, textOf, toBase64} from './value.js'
 import {size} from './format.js'
 
 /** @typedef {import('./folder.js').Entry & {LockIndex: number, CreateIndex: number}} Entry */
-/** An unsaved edit, as text or hex. index is the ModifyIndex that it is based on, or 0 for a new key.
- * @typedef {{text: string, crlf: boolean, hex: boolean, flags: string, index: number, problem: string}} Draft */
+/** @typedef {import('./drafts.js').Draft} Draft */
 
-/** Drafts by key, so that viewing another key does not discard them.
- * @type {Map<string, Draft>} */
-const drafts = new Map()
-
-addEventListener('beforeunload', event => { if (drafts.size) event.preventDefault() })
+/** The keys whose write has not returned yet. @type {Set<string>} */
+const saving = new Set()
 
 /** @param {string} key */
-export const entryPath = key => `/v1/kv/${encode(key)}?stale`
+export const entryPath = key => `/v1/${kvPath(key)}?stale`
 
 /** @param {string} key */
 export function editor(key) {
@@ -40,14 +38,14 @@ function form(key, entry, draft) {
   const bytes = bytesOf(entry?.Value ?? null)
   const text = textOf(bytes)
   const current = draft ?? {text: text?.text ?? hexOf(bytes), crlf: text?.crlf ?? false, hex: !text, flags: String(entry?.Flags ?? 0), index: entry?.ModifyIndex ?? 0, problem: ''}
-  const hasConflict = draft && entry && entry.ModifyIndex !== draft.index
+  const hasConflict = draft && entry && entry.ModifyIndex !== draft.index && !saving.has(key)
   const hexProblem = draft?.hex ? hexError(current.text) : ''
   const jsonProblem = draft && !draft.hex && jsonError(key, current.text)
   /** @param {Partial<Draft>} changes */
   const edit = changes => { drafts.set(key, {...current, ...changes, problem: ''}); app.draw() }
   const save = () => {
     const latest = drafts.get(key) ?? current // the user may have typed more since the last draw
-    if (!latest.hex || !hexError(latest.text)) saveDraft(key, latest)
+    if (!saving.has(key) && !(latest.hex && hexError(latest.text))) saveDraft(key, latest, entry ? latest.index : 0)
   }
   return html`
     ${entry?.Session ? html`<p class="notice warn">Locked by <a href=${link('sessions', entry.Session)}>session ${entry.Session.slice(0, 8)}</a>. The lock holder may not expect the value to change.</p>` : nothing}
@@ -58,14 +56,18 @@ function form(key, entry, draft) {
     ${jsonProblem ? html`<p class="notice warn" role="alert">Invalid JSON: ${jsonProblem}</p>` : nothing}
     ${hexProblem ? html`<p class="notice bad" role="alert">${hexProblem}</p>` : nothing}
     ${current.problem ? html`<p class="notice bad" role="alert">${current.problem}</p>` : nothing}
-    <p class="actions">${draft ? html`<button class="main" ?disabled=${!!(hasConflict || hexProblem)} @click=${save}>${jsonProblem ? 'Save anyway' : 'Save'}</button>
+    <p class="actions">${draft ? html`<button class="main" ?disabled=${!!(hasConflict || hexProblem) || saving.has(key)} @click=${save}>${saving.has(key) ? 'Saving…' : jsonProblem ? 'Save anyway' : 'Save'}</button>
         <button @click=${() => { drafts.delete(key); app.draw() }}>Discard</button>
         <button class="quiet" @click=${() => showCommands(writeCommands(key, bytesFrom(current), current.flags || 0, current.index))}>Copy as</button>` : nothing}
       <label class="flags">Flags <input inputmode="numeric" pattern="[0-9]*" .value=${current.flags} @input=${(/** @type {Event} */ e) => edit({flags: /** @type {HTMLInputElement} */ (e.target).value.replace(/\D/g, '')})}></label>
       <span class="fill"></span><button @click=${() => download(key, bytes)}>Download</button>
-      <button @click=${() => openPlanDialog('rename', key)}>Rename…</button><button @click=${() => openPlanDialog('copy', key)}>Copy…</button><button class="danger" @click=${() => openPlanDialog('delete', key)}>Delete…</button></p>
+      ${entry && !key.endsWith('/') ? planButtons(key) : nothing}</p>
     ${entry ? properties([['Size', size(bytes.length)], ['Modify index', entry.ModifyIndex], ['Create index', entry.CreateIndex], ['Times locked', entry.LockIndex]]) : nothing}`
 }
+
+/** Renders the buttons that rename, copy and delete a key or a folder.
+ * @param {string} key */
+export const planButtons = key => html`<button @click=${() => openPlanDialog('rename', key)}>Rename…</button><button @click=${() => openPlanDialog('copy', key)}>Copy…</button><button class="danger" @click=${() => openPlanDialog('delete', key)}>Delete…</button>`
 
 /** Saves a value as a file. A plain link to the API would not send the token.
  * @param {string} key @param {Uint8Array} bytes */
@@ -93,60 +95,68 @@ function saveOnShortcut(event, save) {
   save()
 }
 
-/** Saves a draft with check-and-set against the version that it is based on.
- * @param {string} key @param {Draft} draft */
-async function saveDraft(key, draft) {
-  const path = `kv/${encode(key)}`
-  try {
-    if (await put(`${path}?cas=${draft.index}&flags=${draft.flags || 0}`, /** @type {BodyInit} */ (bytesFrom(draft)))) {
-      const [entry] = (await read(path)) ?? []
-      if (entry) app.live.responses.set(entryPath(key), {status: 200, leader: true, age: 0, index: '', body: [entry]})
-      const latest = drafts.get(key)
-      if (entry && latest && latest !== draft) drafts.set(key, {...latest, index: entry.ModifyIndex}) // edited while saving
-      else drafts.delete(key)
-      toast('Saved')
-      return true
-    }
-    draft = {...draft, problem: draft.index ? 'Not saved: someone else changed this key first.' : 'Not saved: a key with this name already exists.'}
-  } catch (error) {
-    draft = {...draft, problem: error instanceof Error ? error.message : String(error)}
-  }
-  drafts.set(key, {...(drafts.get(key) ?? draft), problem: draft.problem})
+/** Writes a key with check-and-set. Returns the reason that it was not written, or "".
+ * @param {string} key @param {Uint8Array} value @param {string} flags @param {number} index */
+async function write(key, value, flags, index) {
+  saving.add(key)
   app.draw()
-  return false
+  try {
+    if (!await put(`${kvPath(key)}?cas=${index}&flags=${flags || 0}`, /** @type {BodyInit} */ (value))) {
+      return index ? 'Not saved: someone else changed this key first.' : 'Not saved: a key with this name already exists.'
+    }
+    const body = await read(kvPath(key)).catch(() => null)
+    if (body) app.live.responses.set(entryPath(key), {status: 200, leader: true, age: 0, index: '', body})
+    toast('Saved')
+    return ''
+  } catch (error) {
+    return error instanceof Error ? error.message : String(error)
+  } finally {
+    saving.delete(key)
+    app.draw()
+  }
+}
+
+/** @param {string} key @param {Draft} draft @param {number} index the version to replace, or 0 to create the key */
+async function saveDraft(key, draft, index) {
+  const value = bytesFrom(draft)
+  const problem = await write(key, value, draft.flags, index)
+  const latest = drafts.get(key)
+  /** @type {Entry | undefined} */
+  const entry = app.body(entryPath(key))?.[0]
+  if (problem) drafts.set(key, {...(latest ?? draft), problem})
+  else if (!latest || latest === draft) drafts.delete(key)
+  else if (entry && (entry.Value ?? '') === toBase64(value)) drafts.set(key, {...latest, index: entry.ModifyIndex}) // edited while saving
 }
 
 /** Renders the form for a new key. A name that ends in a slash creates a folder.
  * @param {string} folder */
 export function newKeyForm(folder) {
-  /** Reads the form's current values.
-   * @param {HTMLFormElement} form @returns {{key: string, draft: Draft}} */
-  const readForm = form => {
-    const fields = new FormData(form)
-    return {key: folder + fields.get('name'), draft: {text: String(fields.get('value')).replaceAll('\r\n', '\n'), crlf: false, hex: false, flags: '0', index: 0, problem: ''}}
-  }
+  const key = () => folder + newKey.name
+  const value = () => new TextEncoder().encode(newKey.text)
+  /** @param {'name' | 'text'} field */
+  const onInput = field => (/** @type {Event} */ e) => { Object.assign(newKey, {[field]: /** @type {HTMLInputElement} */ (e.target).value, problem: ''}); app.draw() }
   /** @param {Event} event */
   function copyAsCommands(event) {
-    const form = /** @type {HTMLButtonElement} */ (event.currentTarget).form
-    if (!form?.reportValidity()) return
-    const {key, draft} = readForm(form)
-    showCommands(writeCommands(key, bytesFrom(draft), 0, 0))
+    if (/** @type {HTMLButtonElement} */ (event.currentTarget).form?.reportValidity() && !keyError(key())) showCommands(writeCommands(key(), value(), 0, 0))
   }
   /** @param {SubmitEvent} event */
   async function submit(event) {
     event.preventDefault()
-    const {key, draft} = readForm(/** @type {HTMLFormElement} */ (event.target))
-    if (await saveDraft(key, draft)) location.hash = link('kv', key)
-    else toast(drafts.get(key)?.problem ?? '')
-    drafts.delete(key)
+    const created = key()
+    if (keyError(created) || saving.has(created)) return
+    newKey.problem = await write(created, value(), '0', 0)
+    if (newKey.problem) return
+    clearNewKey()
+    location.hash = link('kv', created)
   }
-  const formElement = /** @type {HTMLFormElement | null} */ (document.querySelector('form.new'))
-  const current = formElement && readForm(formElement)
-  const jsonProblem = current?.draft.text && jsonError(current.key, current.draft.text)
-  return html`<header><h2>New key</h2></header><form class="new" @submit=${submit} @input=${() => app.draw()}>
-    <label>Name<span class="prefixed"><span class="mono dim">${folder}</span><input name="name" required autofocus autocomplete="off" spellcheck="false"></span></label>
-    <label>Value<textarea name="value" spellcheck="false"></textarea></label>
+  const busy = saving.has(key())
+  const problem = newKey.problem || (newKey.name && keyError(key()))
+  const jsonProblem = newKey.text && jsonError(key(), newKey.text)
+  return html`<header><h2>New key</h2></header><form class="new" @submit=${submit}>
+    <label>Name<span class="prefixed"><span class="mono dim">${folder}</span><input name="name" required autofocus autocomplete="off" spellcheck="false" ?readonly=${busy} .value=${newKey.name} @input=${onInput('name')}></span></label>
+    <label>Value<textarea name="value" spellcheck="false" ?readonly=${busy} .value=${newKey.text} @input=${onInput('text')}></textarea></label>
     <p class="dim">Use slashes to create folders. A name that ends in a slash creates an empty folder.</p>
-    ${jsonProblem ? html`<p class="notice warn" role="alert">Invalid JSON: ${jsonProblem}</p>` : nothing}
-    <p class="actions"><button class="main">${jsonProblem ? 'Create anyway' : 'Create'}</button><button type="button" @click=${copyAsCommands}>Copy as</button><a class="button" href=${link('kv', folder)}>Cancel</a></p></form>`
+    ${jsonProblem ? html`<p class="notice warn" role="alert">Invalid JSON: ${jsonProblem}</p>` : nothing}${problem ? html`<p class="notice bad" role="alert">${problem}</p>` : nothing}
+    <p class="actions"><button class="main" ?disabled=${busy}>${busy ? 'Saving…' : jsonProblem ? 'Create anyway' : 'Create'}</button><button type="button" @click=${copyAsCommands}>Copy as</button>
+      <a class="button" href=${link('kv', folder)} @click=${clearNewKey}>Cancel</a></p></form>`
 }

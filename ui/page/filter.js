@@ -9,6 +9,10 @@ export const isExpression = text => /[=!]=|\s(in|contains|matches)\s|\sis\s+(not
  * @param {string} path @param {string} [text] */
 export const withFilter = (path, text = '') => (isExpression(text) ? `${path}${path.includes('?') ? '&' : '?'}filter=${encodeURIComponent(text)}` : path)
 
+/** Returns metadata as words of the form key=value, so that a search finds either part or both.
+ * @param {Record<string, string> | null} meta */
+export const pairs = meta => Object.entries(meta ?? {}).map(pair => pair.join('='))
+
 /** Returns the items that match every word of the query. A word such as "is:critical" matches the
  * item's state, and "is:failing" matches any state but passing. If the query is an expression, the
  * agent has already filtered the list.

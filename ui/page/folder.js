@@ -1,15 +1,32 @@
 // Operations on folders of keys. Each starts as a plan that the user can review, and then runs as
 // transactions that either make exactly the planned changes or fail.
 
-import {encode} from './route.js'
+import {kvPath} from './route.js'
 
 /** @typedef {{Key: string, Value: string | null, Flags: number | string, ModifyIndex: number, Session?: string}} Entry */
 /** @typedef {{from: Entry, to: string}} Step "to" is "" for a deletion */
 /** @typedef {'rename' | 'copy' | 'delete'} Action */
 
-/** Limits for one transaction. */
-const maxOperations = 128
-const maxBytes = 400_000 // the limit of 512 KiB also counts field names
+/** @typedef {{steps: Step[], operations: number, body: string}} Transaction */
+
+/** Limits for one transaction: the agent's defaults, less room for the operation that dryRun adds. */
+const maxOperations = 127
+const maxBytes = 500_000
+
+/** Returns the new name of a key or folder. As with mv, a key that is moved into a folder keeps its base name.
+ * @param {string} from @param {string} to as typed */
+export function destination(from, to) {
+  if (from.endsWith('/')) return to === '' || to.endsWith('/') ? to : to + '/'
+  return to.endsWith('/') ? to + from.slice(parent(from).length) : to
+}
+
+/** Returns the reason that a name cannot be a key, or "". A browser would resolve dot segments before
+ * the agent could reject them, and send the request to a different path.
+ * @param {string} key */
+export function keyError(key) {
+  if (key === '') return 'Enter a name.'
+  return key.split('/').some(part => part === '.' || part === '..') ? 'A name cannot contain "." or ".." between slashes.' : ''
+}
 
 /** @param {Action} action @param {Entry[]} entries @param {string} from @param {string} to @returns {Step[]} */
 export function plan(action, entries, from, to) {
@@ -17,12 +34,15 @@ export function plan(action, entries, from, to) {
 }
 
 /** Returns the reason that a plan cannot be applied, or "".
- * @param {Step[]} steps @param {Set<string>} existing existing keys */
-export function planError(steps, existing) {
-  const locked = steps.find(step => step.from.Session && !(step.to && step.to === step.from.Key))
-  const conflict = steps.find(step => step.to && existing.has(step.to))
-  if (conflict) return conflict.to === conflict.from.Key ? 'The new name is the same as the old one.' : `The key ${conflict.to} already exists.`
-  if (locked) return `${locked.from.Key} is locked by a session.`
+ * @param {Action} action @param {Step[]} steps @param {Set<string>} existing existing keys */
+export function planError(action, steps, existing) {
+  for (const {from, to} of steps) {
+    if (action !== 'copy' && from.Session) return `${from.Key} is locked by a session.`
+    if (action === 'delete') continue
+    if (to === from.Key) return 'The new name is the same as the old one.'
+    if (existing.has(to)) return `The key ${to} already exists.`
+    if (keyError(to)) return keyError(to)
+  }
   return ''
 }
 
@@ -35,26 +55,30 @@ function operations(action, {from, to}) {
   return action === 'copy' ? [write] : action === 'delete' ? [remove] : [write, remove]
 }
 
-/** Splits a plan into transaction bodies. If it fits in one, the plan is applied atomically.
- * @param {Action} action @param {Step[]} steps @returns {string[]} */
+/** Splits a plan into transactions. If it fits in one, the plan is applied atomically. A step that
+ * exceeds maxBytes gets its own transaction, because the agent may have a higher limit.
+ * @param {Action} action @param {Step[]} steps @returns {Transaction[]} */
 export function transactions(action, steps) {
-  /** @type {string[][]} */
-  const bodies = [[]]
-  let bytes = 0
-  const perStep = action === 'rename' ? 2 : 1
+  /** @type {{steps: Step[], texts: string[], bytes: number}[]} */
+  const batches = []
+  const encoder = new TextEncoder()
   for (const step of steps) {
-    const texts = operations(action, step).map(operation => stringify(operation))
-    const size = texts.join().length
-    const last = bodies[bodies.length - 1]
-    if (last.length > 0 && (last.length + perStep > maxOperations || bytes + size > maxBytes)) {
-      bodies.push([])
-      bytes = 0
-    }
-    bodies[bodies.length - 1].push(...texts)
-    bytes += size
+    const texts = operations(action, step).map(stringify)
+    const bytes = encoder.encode(texts.join()).length + 1
+    let last = batches.at(-1)
+    if (!last || last.texts.length + texts.length > maxOperations || last.bytes + bytes > maxBytes) batches.push(last = {steps: [], texts: [], bytes: 0})
+    last.steps.push(step)
+    last.texts.push(...texts)
+    last.bytes += bytes
   }
-  return bodies.map(body => '[' + body.join(',') + ']')
+  return batches.map(({steps, texts}) => ({steps, operations: texts.length, body: `[${texts.join()}]`}))
 }
+
+/** Returns a body that makes the agent check a transaction's size, permissions and conditions without
+ * applying it. It appends a lock without a session, which always fails; the response lists every
+ * operation that failed.
+ * @param {Transaction} transaction */
+export const dryRun = ({steps: [{from, to}], body}) => `${body.slice(0, -1)},${stringify({KV: {Verb: 'lock', Key: to || from.Key}})}]`
 
 /** Encodes value as JSON, turning large flags back into numbers. See parseJSON.
  * @param {unknown} value */
@@ -64,7 +88,7 @@ function stringify(value) {
 
 /** @param {string} key @returns {string} the parent folder of a key or folder, such as "a/b/" */
 export function parent(key) {
-  return key.slice(0, key.lastIndexOf('/', key.length - 2) + 1)
+  return key.slice(0, key.slice(0, -1).lastIndexOf('/') + 1)
 }
 
 /** Returns the folders that contain a key: "a/b/c" gives "", "a/", "a/b/".
@@ -77,7 +101,10 @@ export function folders(key) {
 
 /** Returns the API path that lists a folder.
  * @param {string} folder */
-export const listingPath = folder => `/v1/kv/${encode(folder)}?keys&separator=/&stale`
+export const listingPath = folder => `/v1/${kvPath(folder)}?keys&separator=/&stale`
+
+/** @param {string[]} names */
+export const foldersFirst = names => [...names.filter(name => name.endsWith('/')), ...names.filter(name => !name.endsWith('/'))]
 
 /** @typedef {{key: string, name: string, depth: number, open: boolean}} TreeRow */
 
@@ -91,8 +118,7 @@ export function tree(key, childrenOf) {
   const subtree = (folder, depth) => {
     const next = steps[steps.indexOf(folder) + 1]
     const names = (childrenOf(folder) ?? [next]).filter(name => name !== folder)
-    const sorted = [...names.filter(name => name.endsWith('/')), ...names.filter(name => !name.endsWith('/'))]
-    return sorted.flatMap(name => {
+    return foldersFirst(names).flatMap(name => {
       const open = ancestors.has(name)
       return [{key: name, name: name.slice(folder.length), depth, open}, ...(open ? subtree(name, depth + 1) : [])]
     })

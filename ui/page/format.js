@@ -23,6 +23,10 @@ export function duration(ms) {
  * @param {number} seconds */
 export const formatRTT = seconds => `${(seconds * 1000).toPrecision(seconds < 0.1 ? 2 : 3)} ms`.replace(/e\+\d+/, '')
 
+/** Joins a host and a port. An IPv6 address gets brackets.
+ * @param {string} host @param {number} port */
+export const hostPort = (host, port) => (host.includes(':') && !host.startsWith('[') ? `[${host}]:${port}` : `${host}:${port}`)
+
 /** @param {number} bytes */
 export const size = bytes => (bytes < 1024 ? count(bytes, 'byte') : `${(bytes / 1024).toFixed(1)} KiB`)
 

@@ -4,7 +4,8 @@
 import {html, nothing} from './vendor/lit-html.js'
 import {app} from './app.js'
 import {link} from './route.js'
-import {icon} from './components.js'
+import {mayBeFiltered} from './clusterstate.js'
+import {empty, icon} from './components.js'
 
 /** @typedef {import('./app.js').Template} Template */
 
@@ -81,6 +82,13 @@ const isVisible = (i, top) => (i + 1) * rowHeight > top && i * rowHeight < top +
 function reveal(i) {
   const {scrollTop = 0, clientHeight = 0} = listElement() ?? {}
   scroll(Math.min(i * rowHeight, Math.max(scrollTop, (i + 1) * rowHeight - clientHeight)))
+}
+
+/** Renders an empty list, and says why it is empty: a filter, ACLs, or because nothing exists.
+ * @param {string} path the list's API path @param {string} noun in the plural @param {string | undefined} query @param {string} [advice] how to add an item */
+export function emptyList(path, noun, query, advice = '') {
+  if (query) return empty(`No matching ${noun}`, mayBeFiltered(path) ? 'Some may be hidden from your token.' : '')
+  return mayBeFiltered(path) ? empty(`No ${noun} are visible to your token`) : empty(`No ${noun} yet`, advice)
 }
 
 /** Renders the filter field of a list. Its value is stored in the route.

@@ -7,9 +7,6 @@
 
 /** @typedef {{page: string, id: string, query: Record<string, string>, dc?: string}} Route dc is set only if the route names one */
 
-/** Pages whose IDs may contain slashes. */
-const nestedPages = new Set(['kv'])
-
 const pages = new Set(['services', 'nodes', 'kv', 'sessions', 'members', 'events', 'cluster', 'datacenters', 'access'])
 
 /** Percent-encodes an ID for a route or an API path, preserving slashes.
@@ -17,6 +14,11 @@ const pages = new Set(['services', 'nodes', 'kv', 'sessions', 'members', 'events
 export function encode(id) {
   return id.split('/').map(encodeURIComponent).join('/')
 }
+
+/** Returns the API path of a key, relative to /v1/. The second of two slashes is escaped, because the
+ * agent would otherwise redirect a read of a missing key "/a" to the key "a".
+ * @param {string} key */
+export const kvPath = key => `kv/${encode(key)}`.replaceAll('//', '/%2F')
 
 /** @param {string} text */
 function decode(text) {
@@ -37,7 +39,7 @@ export function parse(hash) {
   const [page, ...rest] = parts
   if (!pages.has(page)) return {page: 'services', id: '', query: {}}
   if ('dc' in dc && page === 'kv' && rest.length > 1 && rest.at(-1) === 'edit') rest.pop() // Consul's link to a key
-  const id = nestedPages.has(page) ? rest.join('/') : rest[0] ?? ''
+  const id = 'dc' in dc && page !== 'kv' ? rest[0] ?? '' : rest.join('/') // Consul appends the name of a tab
   return {page, id: id.split('/').map(decode).join('/'), query: Object.fromEntries(new URLSearchParams(search)), ...dc}
 }
 

@@ -3,7 +3,7 @@
 import {html} from './vendor/lit-html.js'
 import {read} from './api.js'
 import {isUnknownToken} from './acl.js'
-import {showForm} from './dialog.js'
+import {close, showForm} from './dialog.js'
 import {useToken} from './token.js'
 
 export const signIn = () => showForm({
@@ -15,6 +15,7 @@ export const signIn = () => showForm({
     await read('acl/explain', token).catch(error => {
       throw isUnknownToken(error.message) ? new Error('No token has this secret. Enter the SecretID, not the AccessorID.') : error
     })
+    close()
     useToken(token, formData.has('keep'))
   },
 })

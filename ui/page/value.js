@@ -64,10 +64,12 @@ export function hexDump(bytes, maxLines = 512) {
   return lines.join('\n')
 }
 
-/** Validates text as JSON if the key's name or the first character suggests that it is JSON.
+/** Validates text as JSON if the key's name or its beginning suggests that it is JSON. INI and TOML
+ * files and {{ templates }} also begin with a bracket or a brace, but not with a quoted string after it.
  * @param {string} key @param {string} text @returns {string} the error message, or "" */
 export function jsonError(key, text) {
-  if (!key.endsWith('.json') && !/^\s*[[{]/.test(text)) return ''
+  const looksLikeJSON = /^\s*(\[[[\s]*)?\{\s*"|^\s*\[\s*"[^"\n]*"\s*,/.test(text) && !text.includes('{{')
+  if (!key.endsWith('.json') && !looksLikeJSON) return ''
   try {
     JSON.parse(text)
     return ''

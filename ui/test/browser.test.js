@@ -1,8 +1,10 @@
 // Browser tests of the whole page against a three-server cluster.
 
 import assert from 'node:assert/strict'
+import {execFileSync} from 'node:child_process'
 import {createServer, request} from 'node:http'
 import {statSync} from 'node:fs'
+import {dirname} from 'node:path'
 import {after, before, test} from 'node:test'
 import {assertAccessible, launch, newTab, visit} from './chromium.js'
 import {Cluster, timeout, until} from './cluster.js'
@@ -139,6 +141,7 @@ test('form input can be copied as commands', async () => {
   await page.locator('form').getByRole('button', {name: 'Copy as'}).click()
   await page.locator('dialog code', {hasText: "config/color 'dark red'"}).waitFor()
   await page.keyboard.press('Escape')
+  await page.getByRole('link', {name: 'Cancel'}).click()
   await open('events')
   await page.getByLabel('Event name').fill('deploy')
   await page.getByLabel('Payload').fill('2.4.1')
@@ -164,6 +167,95 @@ test('keys with special characters can be created, found, renamed and deleted', 
   await page.getByRole('button', {name: 'Delete…'}).click()
   await page.getByRole('button', {name: 'Delete 1 key'}).click()
   await expectText('Deleted 1 key')
+})
+
+/** Returns the keys under a prefix. @param {string} prefix @returns {Promise<string[]>} */
+const keysUnder = async prefix => (await cluster.get('kv/?keys')).filter((/** @type {string} */ key) => key.startsWith(prefix))
+
+/** Creates keys in as few transactions as possible. @param {string[]} keys */
+async function create(keys) {
+  for (let i = 0; i < keys.length; i += 128) await cluster.put('txn', keys.slice(i, i + 128).map(Key => ({KV: {Verb: 'set', Key, Value: 'MQ=='}})))
+}
+
+/** Opens the rename dialog, and confirms it with Enter. @param {string} from @param {string} to @param {string} button */
+async function rename(from, to, button) {
+  await open('kv/' + from)
+  await page.getByRole('button', {name: 'Rename…'}).click()
+  await page.getByLabel('New name').fill(to)
+  await page.getByRole('button', {name: button, disabled: false}).waitFor()
+  await page.keyboard.press('Enter')
+}
+
+test('a copied command deletes exactly the keys that the dialog shows', async () => {
+  const doomed = {'/keep/': '/keep/old', '-all': '-all', '-h': '-h'}
+  await create([...Object.values(doomed), 'keep/1', 'keep/old'])
+  for (const [name, key] of Object.entries(doomed)) {
+    await open('kv/' + name)
+    await page.getByRole('button', {name: 'Delete…'}).click()
+    const command = await page.locator('dialog code', {hasText: 'praetor kv delete'}).textContent()
+    await create(['/keep/later'])
+    const expected = (await keysUnder('')).filter(other => other !== key)
+    execFileSync('sh', ['-c', String(command)], {env: {PATH: `${dirname(process.env.PRAETOR ?? '')}:${process.env.PATH}`}})
+    assert.deepEqual(await keysUnder(''), expected, String(command))
+    await page.keyboard.press('Escape')
+  }
+  await cluster.put('txn', [{KV: {Verb: 'delete-tree', Key: '/'}}])
+})
+
+test('a rename that cannot finish changes nothing', async () => {
+  await create(['big/a', 'big/z'])
+  await cluster.put('kv/big/m', 'x'.repeat(450_000))
+  await rename('big/', 'moved/', 'Rename 3 keys')
+  await expectText('No changes were made. The value of big/m is too large')
+  assert.deepEqual([await keysUnder('big/'), await keysUnder('moved/')], [['big/a', 'big/m', 'big/z'], []])
+  await page.keyboard.press('Escape')
+})
+
+test('an interrupted rename reports its progress and can be resumed', async () => {
+  await create(Array.from({length: 100}, (_, i) => `long/${100 + i}`))
+  let requests = 0
+  await page.route('**/v1/txn', async route => {
+    if (++requests === 4) await cluster.put('kv/long/199', 'changed') // after two dry runs and the first transaction
+    await route.continue()
+  })
+  await rename('long/', 'longer/', 'Rename 100 keys')
+  await expectText('Renamed 63 keys, then stopped')
+  await page.getByRole('button', {name: 'Rename 37 keys'}).click()
+  await expectText('Renamed 100 keys')
+  await page.unroute('**/v1/txn')
+  assert.deepEqual([await keysUnder('long/'), await cluster.value('longer/199')], [[], 'changed'])
+})
+
+test('no value is hidden behind the name of a folder', async () => {
+  await create(['t/pw', 't/dest/'])
+  await rename('t/pw', 't/dest/', 'Rename 1 key')
+  await valueField('t/dest/pw').waitFor()
+  await open('kv/t/dest/')
+  assert.equal(await valueField('t/dest/').inputValue(), '1')
+  await page.getByRole('list', {name: 'Entries'}).getByText('pw').click()
+  await valueField('t/dest/pw').waitFor()
+})
+
+test('typed text survives a deletion, a rename and navigation', async () => {
+  await create(['draft'])
+  await open('kv/draft')
+  await valueField('draft').fill('mine')
+  await page.getByRole('button', {name: 'Rename…'}).click()
+  await page.getByLabel('New name').fill('other')
+  await expectText('draft has unsaved edits')
+  await page.keyboard.press('Escape')
+  await open('kv/?new=1')
+  await page.getByLabel(/^Name/).fill('draft')
+  await page.getByLabel('Value', {exact: true}).fill('new')
+  await page.getByRole('button', {name: 'Create'}).click()
+  await expectText('a key with this name already exists')
+  await open('kv/draft')
+  await cluster.request('kv/draft', 's1', {method: 'DELETE'})
+  await expectText('This key has been deleted')
+  assert.equal(await save('draft'), 'mine')
+  await open('kv/?new=1')
+  assert.equal(await page.locator('form.new textarea').inputValue(), 'new')
+  await page.getByRole('link', {name: 'Cancel'}).click()
 })
 
 test('a filter accepts words or an API filter expression', async () => {

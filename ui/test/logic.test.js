@@ -3,19 +3,19 @@
 import assert from 'node:assert/strict'
 import {test} from 'node:test'
 import {applyForm, missingPermission, saveCommands} from '../page/acl.js'
-import {link, parse} from '../page/route.js'
+import {kvPath, link, parse} from '../page/route.js'
 import {parseJSON} from '../page/api.js'
-import {curl, praetor, quote, writeCommands} from '../page/copy.js'
+import {curl, deleteCommand, keyOperands, praetor, quote, writeCommands} from '../page/copy.js'
 import {projectToPlane, placeLabels, rings, roundTrip} from '../page/distance.js'
 import {withFilter, search} from '../page/filter.js'
 import {find} from '../page/find.js'
-import {folders, planError, parent, plan, transactions, tree} from '../page/folder.js'
+import {destination, dryRun, folders, planError, parent, plan, transactions, tree} from '../page/folder.js'
 import {failingFirst, mostRelevant, worst} from '../page/health.js'
 import {checkChanges, leaderChanges, addEntries} from '../page/history.js'
 import {commitIndex, logTails} from '../page/quorum.js'
 import {summarize} from '../page/summary.js'
 import {bytesFrom, bytesOf, diffLines, hexDump, hexError, hexOf, jsonError, textOf, toBase64} from '../page/value.js'
-import {duration, joinNames, milliseconds} from '../page/format.js'
+import {duration, hostPort, joinNames, milliseconds} from '../page/format.js'
 
 test('keys round-trip through routes', () => {
   for (const id of ['a@b:c', '50%', 'a b', '#x', 'a//b', 'a/../x', 'create', 'edit?new=1', 'a&b=c', 'ü/', '/a']) {
@@ -28,6 +28,8 @@ test("routes from Consul's UI are accepted", () => {
   assert.deepEqual(parse('#/dc1/kv/a/b/'), {page: 'kv', id: 'a/b/', query: {}, dc: 'dc1'})
   assert.equal(parse('#/dc1/kv/a/b/edit').id, 'a/b')
   assert.equal(parse('#/kv/a/edit').id, 'a/edit')
+  assert.equal(parse(link('services', 'team/api')).id, 'team/api')
+  assert.equal(parse('#/dc1/services/team%2Fapi/instances').id, 'team/api')
   assert.equal(parse('#/nowhere').page, 'services')
 })
 
@@ -35,7 +37,7 @@ test('flags preserve all 64 bits', () => {
   const text = '[{"Key":"a","Flags":18446744073709551615,"Value":"MQ=="}]'
   const [entry] = parseJSON(text)
   assert.equal(entry.Flags, '18446744073709551615')
-  assert.match(transactions('copy', plan('copy', [entry], 'a', 'b'))[0], /"Flags":18446744073709551615,/)
+  assert.match(transactions('copy', plan('copy', [entry], 'a', 'b'))[0].body, /"Flags":18446744073709551615,/)
 })
 
 test('a value is text only if it round-trips through a text field', () => {
@@ -58,6 +60,8 @@ test('values that look like JSON are validated', () => {
   assert.equal(jsonError('a', 'no JSON'), '')
   assert.notEqual(jsonError('a.json', 'no JSON'), '')
   assert.notEqual(jsonError('a', '{"b": }'), '')
+  assert.notEqual(jsonError('a', '[\n  {"b": 1},\n]'), '')
+  for (const text of ['[main]\na = 1', '[[servers]]', '{{ key "a" }}', '{"a": {{ .Port }}}']) assert.equal(jsonError('a', text), '', text)
   assert.deepEqual(diffLines('a\nb', 'a\nc').right, [{line: 'a', only: false}, {line: 'c', only: true}])
 })
 
@@ -66,15 +70,34 @@ const entry = (/** @type {string} */ Key, overrides = {}) => ({Key, Value: 'MQ==
 test('a folder rename uses conditional transactions that match the plan', () => {
   const steps = plan('rename', [entry('a/x'), entry('a/b/y')], 'a/', 'c/')
   assert.deepEqual(steps.map(step => step.to), ['c/x', 'c/b/y'])
-  assert.equal(planError(steps, new Set()), '')
-  assert.match(planError(steps, new Set(['c/x'])), /already/)
-  assert.match(planError(plan('rename', [entry('a/x', {Session: 's'})], 'a/', 'c/'), new Set()), /locked/)
-  const [body, ...more] = transactions('rename', steps)
+  assert.equal(planError('rename', steps, new Set()), '')
+  assert.match(planError('rename', steps, new Set(['c/x'])), /already/)
+  assert.match(planError('rename', plan('rename', [entry('a/x', {Session: 's'})], 'a/', 'c/'), new Set()), /locked/)
+  const [{body}, ...more] = transactions('rename', steps)
   assert.equal(more.length, 0)
   assert.deepEqual(JSON.parse(body).slice(0, 2), [
     {KV: {Verb: 'cas', Key: 'c/x', Value: 'MQ==', Flags: 7, Index: 0}}, {KV: {Verb: 'delete-cas', Key: 'a/x', Index: 9}}])
   const many = Array.from({length: 130}, (_, i) => entry('a/' + i))
-  assert.deepEqual(transactions('rename', plan('rename', many, 'a/', 'b/')).map(text => JSON.parse(text).length), [128, 128, 4])
+  assert.deepEqual(transactions('rename', plan('rename', many, 'a/', 'b/')).map(batch => JSON.parse(dryRun(batch)).length), [127, 127, 9])
+})
+
+test('a plan is checked before it runs', () => {
+  assert.deepEqual([['t/pw', 't/dest/'], ['t/pw', 't/dest'], ['t/', 'u'], ['pw', '/']].map(([from, to]) => destination(from, to)), ['t/dest/pw', 't/dest', 'u/', '/pw'])
+  const error = (/** @type {any} */ action, /** @type {string} */ to, overrides = {}) => planError(action, plan(action, [entry('a', overrides)], 'a', to), new Set())
+  assert.equal(error('copy', 'b', {Session: 's'}), '')
+  assert.match(error('delete', '', {Session: 's'}), /locked/)
+  assert.match(error('rename', ''), /Enter a name/)
+  assert.match(error('rename', 'a'), /same/)
+  assert.match(error('rename', 'b/../c'), /cannot contain/)
+  const sizes = transactions('rename', plan('rename', [entry('a/1'), entry('a/2', {Value: 'A'.repeat(600_000)}), entry('a/3'), entry('a/4')], 'a/', 'b/'))
+  assert.deepEqual(sizes.map(batch => batch.steps.length), [1, 1, 2])
+})
+
+test('copied commands and API paths name exactly one key', () => {
+  assert.deepEqual(['a', '-all', '/a', '/-a', '//a'].map(key => keyOperands(key).join(' ')), ['a', '-- -all', '//a', '//-a', '///a'])
+  assert.equal(deleteCommand([entry('-all'), entry('/a b')]).text, "praetor kv delete -cas -modify-index=9 -- -all &&\npraetor kv delete -cas -modify-index=9 '//a b'")
+  assert.deepEqual(['a/b', '/a', 'a///b'].map(kvPath), ['kv/a/b', 'kv/%2Fa', 'kv/a/%2F/b'])
+  assert.deepEqual(['/', '/a', '/a/', 'a//'].map(parent), ['', '/', '/', 'a/'])
 })
 
 test('the tree expands the ancestors of a key', () => {
@@ -158,6 +181,7 @@ test('commands can be pasted into a shell', () => {
 test('formatting and search ranking', () => {
   assert.equal(joinNames(['a', 'b', 'c', 'd']), 'a, b and 2 more')
   assert.equal(milliseconds('1m2.5s'), 62_500)
+  assert.deepEqual([hostPort('2001:db8::7', 443), hostPort('db', 1)], ['[2001:db8::7]:443', 'db:1'])
   assert.equal(milliseconds('500µs'), 0.5)
   assert.equal(duration(7_200_000), '2 h')
   const searchItem = (/** @type {string} */ name) => ({kind: 'kv', name, detail: '', href: ''})

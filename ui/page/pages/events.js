@@ -2,7 +2,7 @@
 
 import {html, nothing} from '../vendor/lit-html.js'
 import {put} from '../api.js'
-import {curl, praetor} from '../copy.js'
+import {curl, operands, praetor} from '../copy.js'
 import {selectedDC} from '../datacenter.js'
 import {showCommands} from '../dialog.js'
 import {heading} from '../heading.js'
@@ -50,7 +50,7 @@ function copyAsCommands(event) {
   const form = /** @type {HTMLButtonElement} */ (event.currentTarget).form
   if (!form?.reportValidity()) return
   const {name, payload, path} = readForm(form)
-  showCommands([curl(path, {method: 'PUT', body: payload}), praetor('event', `-name=${name}`, ...(payload ? [payload] : []))])
+  showCommands([curl(path, {method: 'PUT', body: payload}), praetor('event', `-name=${name}`, ...(payload ? operands(payload) : []))])
 }
 
 /** @param {SubmitEvent} event */

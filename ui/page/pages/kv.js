@@ -2,14 +2,15 @@
 
 import {html, nothing} from '../vendor/lit-html.js'
 import {app} from '../app.js'
-import {link, encode} from '../route.js'
-import {curl, praetor} from '../copy.js'
-import {editor, entryPath, newKeyForm} from '../editor.js'
-import {folders, listingPath, parent, tree} from '../folder.js'
-import {openPlanDialog} from '../folderdialog.js'
+import {link, kvPath} from '../route.js'
+import {curl, keyOperands, praetor} from '../copy.js'
+import {drafts} from '../drafts.js'
+import {editor, entryPath, newKeyForm, planButtons} from '../editor.js'
+import {folders, foldersFirst, listingPath, parent, tree} from '../folder.js'
 import {heading} from '../heading.js'
-import {rows, memoize, filter, sideBySide} from '../list.js'
+import {emptyList, rows, memoize, filter, sideBySide} from '../list.js'
 import {withResponse, empty, icon} from '../components.js'
+import {mayBeFiltered} from '../clusterstate.js'
 import {count} from '../format.js'
 
 /** @typedef {import('../app.js').Route} Route */
@@ -28,8 +29,8 @@ const watchedFolders = key => { const all = folders(key); return all.length > ma
 /** @type {import('../app.js').Page} */
 export const kv = {
   name: 'kv', title: 'Key/Value', shortcut: 'k', permissions: 'key:read on the key',
-  paths: route => [...(route.query.q ? [allKeysPath] : watchedFolders(route.id).map(listingPath)), ...(isKey(route.id) ? [entryPath(route.id)] : [])],
-  copy: route => (isKey(route.id) ? [curl(`kv/${encode(route.id)}?raw`), praetor('kv get', route.id)] : [curl(`kv/${encode(route.id)}?recurse`), praetor('kv get', '-recurse', route.id)]),
+  paths: route => [...(route.query.q ? [allKeysPath, ...(isKey(route.id) ? [] : [listingPath(route.id)])] : watchedFolders(route.id).map(listingPath)), ...(route.id ? [entryPath(route.id)] : [])],
+  copy: route => (isKey(route.id) ? [curl(kvPath(route.id) + '?raw'), praetor('kv get', ...keyOperands(route.id))] : [curl(kvPath(route.id) + '?recurse'), praetor('kv get', '-recurse', ...keyOperands(route.id))]),
   draw: route => sideBySide(html`
     ${heading(kv, undefined, html`<a class="button" href=${link('kv', parent(route.id + (route.id.endsWith('/') ? 'x' : '')), {new: '1'})}>New key</a>`)}
     ${filter('Search keys')}${route.query.q ? searchResults(route) : treeView(route)}`, detail(route)),
@@ -49,12 +50,23 @@ function detail(route) {
  * @param {string} key */
 const breadcrumbs = key => html`<h2 class="breadcrumbs">${icon(isKey(key) ? 'key' : 'folder')}${folders(parent(key)).slice(1).map(f => html`<a href=${link('kv', f)}>${f.slice(parent(f).length)}</a>`)}<b>${key.slice(parent(key).length)}</b></h2>`
 
-/** @param {string} key a folder */
+/** The maximum number of entries that a folder's pane lists. The tree and the search reach all of them. */
+const maxListed = 200
+
+/** @param {string} key */
+const unsavedTag = key => (drafts.has(key) ? html`<span class="tag role">unsaved</span>` : nothing)
+
+/** Renders a folder's entries, and the value of the key with the folder's own name if it has one.
+ * @param {string} key a folder */
 function folder(key) {
-  return withResponse(listingPath(key), 'No such folder', names => html`<header>${breadcrumbs(key)}</header>
-    <p>${count(names.filter((/** @type {string} */ n) => n !== key).length, 'entry', 'entries')} in this folder.</p>
-    <p class="actions"><a class="button" href=${link('kv', key, {new: '1'})}>New key here</a>
-      <button @click=${() => openPlanDialog('rename', key)}>Rename…</button><button @click=${() => openPlanDialog('copy', key)}>Copy…</button><button class="danger" @click=${() => openPlanDialog('delete', key)}>Delete…</button></p>`)
+  return withResponse(listingPath(key), 'No such folder', (/** @type {string[]} */ listing) => {
+    const names = memoize(listing, key, () => foldersFirst(listing.filter(name => name !== key)))
+    return html`<header>${breadcrumbs(key)}</header>
+      <p class="actions"><a class="button" href=${link('kv', key, {new: '1'})}>New key here</a>${planButtons(key)}</p>
+      <p class="dim">${count(names.length, 'entry', 'entries')} in this folder.${names.length > maxListed ? html` These are the first ${maxListed}; <a href=${link('kv', '', {q: key})}>search all of them</a>.` : nothing}</p>
+      <ul class="lines entries" aria-label="Entries">${names.slice(0, maxListed).map(name => html`<li><a class="branch" href=${link('kv', name)}>${icon(isKey(name) ? 'key' : 'folder')}<span>${name.slice(key.length)}</span>${unsavedTag(name)}</a></li>`)}</ul>
+      ${app.body(entryPath(key))?.[0].Value || drafts.has(key) ? html`<h3>Value of the folder's own key</h3>${editor(key)}` : nothing}`
+  })
 }
 
 /** The tree and its inputs. With 100,000 keys, rebuilding it for every frame would be too slow.
@@ -63,7 +75,7 @@ let treeCache = {inputs: [], all: []}
 
 /** @param {Route} route */
 function treeView(route) {
-  return withResponse(listingPath(''), 'No keys yet', () => {
+  return withResponse(listingPath(''), mayBeFiltered(listingPath('')) ? 'No keys are visible to your token' : 'No keys yet', () => {
     const watched = new Set(watchedFolders(route.id)) // cached responses for other folders may be stale
     const inputs = [route.id, ...[...watched].map(folder => app.live.responses.get(listingPath(folder)))]
     if (inputs.some((part, i) => part !== treeCache.inputs[i])) {
@@ -71,11 +83,11 @@ function treeView(route) {
     }
     const {all} = treeCache
     const indent = Math.min(18, 180 / folders(route.id).length) // indent less so that deep keys stay visible
-    if (all.length === 0) return empty('No keys yet', 'Click "New key" to create one.')
+    if (all.length === 0) return emptyList(listingPath(''), 'keys', '', 'Click "New key" to create one.')
     return rows({
       name: 'Keys', items: all, selected: b => b.key === route.id, className: b => (b.open ? 'open' : ''),
       href: b => link('kv', b.open && b.key === route.id ? parent(b.key) : b.key),
-      row: b => html`<span class="branch" .style=${`padding-left:${b.depth * indent}px`}>${icon(b.name.endsWith('/') ? 'folder' : 'key')}<span>${b.name}</span></span>`,
+      row: b => html`<span class="branch" .style=${`padding-left:${b.depth * indent}px`}>${icon(b.name.endsWith('/') ? 'folder' : 'key')}<span>${b.name}</span>${unsavedTag(b.key)}</span>`,
     })
   })
 }

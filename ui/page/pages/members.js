@@ -5,12 +5,13 @@ import {app} from '../app.js'
 import {link} from '../route.js'
 import {curl, praetor} from '../copy.js'
 import {selectedDC} from '../datacenter.js'
-import {withFilter, search} from '../filter.js'
+import {withFilter, pairs, search} from '../filter.js'
 import {failingFirst} from '../health.js'
 import {heading} from '../heading.js'
-import {rows, filter, sideBySide} from '../list.js'
-import {withResponse, empty, icon, statusIcon} from '../components.js'
+import {emptyList, rows, filter, sideBySide} from '../list.js'
+import {withResponse, icon, statusIcon} from '../components.js'
 import {isRemoteDC} from '../clusterstate.js'
+import {hostPort} from '../format.js'
 
 /** @typedef {{Name: string, Addr: string, Port: number, Status: number, Tags: Record<string, string>, ProtocolMax: number}} Member */
 
@@ -32,11 +33,11 @@ export const members = {
     ${isRemoteDC() ? html`<p class="notice">This list shows the members of the agent's own datacenter, not of ${selectedDC}.</p>` : nothing}
     ${withResponse(listPath(route), 'No members', body => {
       const found = search(failingFirst(/** @type {Member[]} */ (body), stateOf, m => (m.Tags.role === 'consul' ? '0' : '1') + m.Name), route.query.q ?? '',
-        m => [m.Name, m.Addr, states[m.Status], ...Object.entries(m.Tags).map(tag => tag.join('='))].join(' '), stateOf)
+        m => [m.Name, m.Addr, states[m.Status], ...pairs(m.Tags)].join(' '), stateOf)
       return found.length ? rows({
         name: 'Members', items: found, selected: () => false, href: m => link('nodes', m.Name), className: stateOf,
-        row: m => html`${statusIcon(stateOf(m))}<b>${m.Name}</b>${m.Tags.role === 'consul' ? html`<span class="tag role">${icon('cluster')}server</span>` : html`<span class="role"></span>`}<span class="mono dim">${m.Addr}:${m.Port}</span>
+        row: m => html`${statusIcon(stateOf(m))}<b>${m.Name}</b>${m.Tags.role === 'consul' ? html`<span class="tag role">${icon('cluster')}server</span>` : html`<span class="role"></span>`}<span class="mono dim">${hostPort(m.Addr, m.Port)}</span>
           <span class="dim build">${m.Tags.build?.split(':')[0]}</span><span class="amount">${states[m.Status] ?? m.Status}</span>`,
-      }) : empty('No matching members')
+      }) : emptyList(listPath(route), 'members', route.query.q)
     })}`, nothing),
 }

@@ -6,16 +6,16 @@ import {app} from '../app.js'
 import {put} from '../api.js'
 import {link, encode} from '../route.js'
 import {checkList} from '../checks.js'
-import {curl, praetor} from '../copy.js'
+import {curl, operands, praetor} from '../copy.js'
 import {confirm} from '../dialog.js'
 import {roundTrip} from '../distance.js'
-import {withFilter, search} from '../filter.js'
+import {withFilter, pairs, search} from '../filter.js'
 import {stateOf, worst, failingFirst, serfCheckID} from '../health.js'
 import {heading} from '../heading.js'
-import {rows, memoize, filter, sideBySide} from '../list.js'
+import {emptyList, rows, memoize, filter, sideBySide} from '../list.js'
 import {withResponse, copyable, empty, properties, icon, statusIcon, tagList, toast} from '../components.js'
-import {isRemoteDC, serversPath} from '../clusterstate.js'
-import {count, formatRTT} from '../format.js'
+import {isRemoteDC, mayBeFiltered, serversPath} from '../clusterstate.js'
+import {count, formatRTT, hostPort} from '../format.js'
 
 /** @typedef {import('../app.js').Route} Route */
 /** @typedef {import('../health.js').Check} Check */
@@ -50,8 +50,8 @@ const role = id => /** @type {import('../summary.js').Server | undefined} */ (ap
 /** @param {Summary[]} body @param {Route} route */
 function list(body, route) {
   const query = route.query.q ?? ''
-  const found = memoize(body, query, () => failingFirst(search(body, query, n => [n.Node, n.Address, ...Object.entries(n.Meta).flat()].join(' '), stateOf), stateOf, n => n.Node))
-  if (found.length === 0) return empty('No matching nodes')
+  const found = memoize(body, query, () => failingFirst(search(body, query, n => [n.Node, n.Address, ...pairs(n.Meta)].join(' '), stateOf), stateOf, n => n.Node))
+  if (found.length === 0) return emptyList(listPath(route), 'nodes', query)
   return rows({
     name: 'Nodes', items: found, selected: n => n.Node === route.id, href: n => link('nodes', n.Node, {q: route.query.q ?? ''}), className: stateOf,
     row: n => html`${statusIcon(stateOf(n))}<b>${n.Node}</b>${role(n.ID) ? html`<span class="tag role">${role(n.ID) === 'leader' ? icon('leader') : nothing}${role(n.ID) === 'leader' ? 'leader' : 'server'}</span>` : html`<span class="role"></span>`}
@@ -61,7 +61,7 @@ function list(body, route) {
 
 /** @param {string} name @param {{Node: any, Services: Service[]} | null} body */
 function node(name, body) {
-  if (!body?.Node) return html`<header><h2>${name}</h2></header>${empty('No such node', 'This node is not registered.')}`
+  if (!body?.Node) return html`<header><h2>${name}</h2></header>${empty('No such node', mayBeFiltered(pathsFor(name).services) ? 'It is not registered, or it is hidden from your token.' : 'This node is not registered.')}`
   const paths = pathsFor(name)
   /** @type {Check[]} */
   const nodeChecks = app.body(paths.checks) ?? []
@@ -72,7 +72,7 @@ function node(name, body) {
       ${alive || (isDown && isRemoteDC()) ? nothing : html`<button @click=${() => confirmRemove(name, isDown)}>Remove…</button>`}</header>
     <h3>Services</h3>
     <ul class="lines">${failingFirst(body.Services, s => worst(nodeChecks.filter(c => c.ServiceID === s.ID)), s => s.Service).map(s => html`<li>${statusIcon(worst(nodeChecks.filter(c => c.ServiceID === s.ID)))}
-      <a href=${link('services', s.Service)}>${s.Service}</a>${copyable(`${s.Address || body.Node.Address}:${s.Port}`, 'address')}${tagList(s.Tags)}</li>`)}
+      <a href=${link('services', s.Service)}>${s.Service}</a>${copyable(hostPort(s.Address || body.Node.Address, s.Port), 'address')}${tagList(s.Tags)}</li>`)}
       ${body.Services.length ? nothing : html`<li class="dim">None</li>`}</ul>
     <h3>Checks</h3>${checkList(nodeChecks)}
     ${sessions.length ? html`<h3>Sessions</h3><p><a href=${link('sessions', '', {q: name})}>${count(sessions.length, 'session')}</a> on this node.</p>` : nothing}
@@ -101,7 +101,7 @@ function confirmRemove(name, isDown) {
   confirm({
     title: `Remove ${name}?`, button: 'Remove',
     text: html`<p>Its services and checks will be removed from the catalog. ${isDown ? 'If its agent restarts, it will register them again.' : 'It has no agent, but whatever registered it may do so again.'}</p>`,
-    copy: [...(isDown ? [praetor('force-leave', name)] : []), curl('catalog/deregister', {method: 'PUT', body})],
+    copy: [...(isDown ? [praetor('force-leave', ...operands(name))] : []), curl('catalog/deregister', {method: 'PUT', body})],
     async action() {
       if (isDown) await put(`agent/force-leave/${encode(name)}`).catch(() => {}) // gossip may already have removed it
       await put('catalog/deregister', body)

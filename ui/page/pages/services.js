@@ -3,15 +3,15 @@
 import {html, nothing} from '../vendor/lit-html.js'
 import {app} from '../app.js'
 import {link, encode} from '../route.js'
-import {withFilter, search} from '../filter.js'
+import {withFilter, pairs, search} from '../filter.js'
 import {stateOf, worst, mostRelevant, failingFirst} from '../health.js'
-import {rows, memoize, filter, sideBySide} from '../list.js'
-import {withResponse, copyable, empty, properties, icon, statusIcon, tagList} from '../components.js'
+import {emptyList, rows, memoize, filter, sideBySide} from '../list.js'
+import {withResponse, copyable, properties, icon, statusIcon, tagList} from '../components.js'
 import {heading} from '../heading.js'
 import {curl, praetor} from '../copy.js'
 import {checkList} from '../checks.js'
 import {deregister} from '../deregister.js'
-import {count} from '../format.js'
+import {count, hostPort} from '../format.js'
 
 /** @typedef {import('../health.js').Check} Check */
 /** @typedef {import('../app.js').Route} Route */
@@ -42,7 +42,7 @@ export const services = {
 function list(body, route) {
   const query = route.query.q ?? ''
   const found = memoize(body, query, () => failingFirst(search(body, query, s => [s.Name, ...s.Tags, ...s.Nodes].join(' '), stateOf), stateOf, s => s.Name))
-  if (found.length === 0) return empty(body.length ? 'No matching services' : 'No services yet', body.length ? '' : 'To add one, run "praetor services register" on the machine that hosts it.')
+  if (found.length === 0) return emptyList(listPath(route), 'services', query, 'To add one, run "praetor services register" on the machine that hosts it.')
   return rows({
     name: 'Services', items: found, selected: s => s.Name === route.id, href: s => link('services', s.Name, {q: route.query.q ?? ''}), className: stateOf,
     row: s => html`${statusIcon(stateOf(s))}<b>${s.Name}</b>${tagList(s.Tags.slice(0, 8))}${bar(s)}`,
@@ -59,22 +59,22 @@ function bar({InstanceCount: n, InstancesCritical: failed, InstancesWarning: war
 
 /** @param {string} name @param {Instance[]} body @param {Route} route */
 function service(name, body, route) {
-  if (body.length === 0 && !route.query.i) return html`<header><h2>${name}</h2></header>${empty('No instances', 'No service with this name is registered. Instances will appear here when they register.')}`
   const state = (/** @type {Instance} */ i) => worst(i.Checks)
   const sorted = failingFirst(body, state, i => i.Node.Node + i.Service.ID)
-  const found = search(sorted, route.query.i ?? '', i => [i.Node.Node, i.Service.ID, address(i), ...i.Service.Tags, ...Object.values(i.Service.Meta), ...Object.values(i.Node.Meta)].join(' '), state)
+  const found = search(sorted, route.query.i ?? '', i => [i.Node.Node, i.Service.ID, address(i), ...i.Service.Tags, ...pairs(i.Service.Meta), ...pairs(i.Node.Meta)].join(' '), state)
   const shown = route.query.all ? found : found.slice(0, maxInstances)
   const failed = body.filter(i => state(i) === 'critical').length
   return html`
-    <header>${statusIcon(worst(body.flatMap(i => i.Checks)))}<h2>${name}</h2><p>${count(body.length, 'instance')}${failed ? html`, <strong>${failed} critical</strong>` : nothing}</p></header>
+    <header>${body.length ? statusIcon(worst(body.flatMap(i => i.Checks))) : nothing}<h2>${name}</h2><p>${count(body.length, 'instance')}${failed ? html`, <strong>${failed} critical</strong>` : nothing}</p></header>
     ${tagList([...new Set(body.flatMap(i => i.Service.Tags))].sort(), tag => link('services', name, {...route.query, i: tag}))}
     ${body.length > 5 || route.query.i ? filter('Filter instances by node, address, tag, metadata', 'i') : nothing}
+    ${found.length ? nothing : emptyList(instancesPath(route), 'instances', route.query.i, 'No service with this name is registered.')}
     <div class="instances">${shown.map(i => instance(i, failed === 1 && state(i) === 'critical'))}</div>
     ${found.length > shown.length ? html`<button @click=${() => app.updateQuery({all: '1'})}>Show all ${found.length}</button>` : nothing}`
 }
 
 /** @param {Instance} i */
-const address = ({Service, Node}) => `${Service.Address || Node.Address}:${Service.Port}`
+const address = ({Service, Node}) => hostPort(Service.Address || Node.Address, Service.Port)
 
 /** Renders an instance as a row that expands to show its checks. If it is the only critical instance,
  * it starts expanded.

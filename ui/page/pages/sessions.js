@@ -5,11 +5,11 @@ import {html, nothing} from '../vendor/lit-html.js'
 import {app} from '../app.js'
 import {put, read} from '../api.js'
 import {link, encode} from '../route.js'
-import {curl, praetor} from '../copy.js'
+import {curl, operands, praetor} from '../copy.js'
 import {confirm} from '../dialog.js'
 import {search} from '../filter.js'
 import {heading} from '../heading.js'
-import {rows, filter, sideBySide} from '../list.js'
+import {emptyList, rows, filter, sideBySide} from '../list.js'
 import {withResponse, copyable, empty, properties, icon, toast} from '../components.js'
 import {count, duration} from '../format.js'
 
@@ -26,7 +26,7 @@ const heldKeys = new Map()
 export const sessions = {
   name: 'sessions', title: 'Sessions', shortcut: 'l', permissions: 'session:read on the node of the session',
   paths: () => [listPath],
-  copy: route => (route.id ? [curl(`session/info/${route.id}`), praetor('session info', route.id)] : [curl('session/list'), praetor('session list')]),
+  copy: route => (route.id ? [curl(`session/info/${encode(route.id)}`), praetor('session info', ...operands(route.id))] : [curl('session/list'), praetor('session list')]),
   draw: route => sideBySide(html`
     ${heading(sessions, app.body(listPath)?.length)}${filter('Filter by name, node or ID')}
     ${withResponse(listPath, 'No sessions', body => {
@@ -34,7 +34,7 @@ export const sessions = {
       return found.length ? rows({
         name: 'Sessions', items: found, selected: s => s.ID === route.id, href: s => link('sessions', s.ID, {q: route.query.q ?? ''}),
         row: s => html`${icon('sessions')}<b>${s.Name || s.ID.slice(0, 8)}</b><span class="dim">${s.Node}</span><span class="amount">${s.TTL || 'no TTL'}</span>`,
-      }) : empty(body.length ? 'No matching sessions' : 'No sessions', 'A session holds locks on keys. Run "praetor lock" to create one.')
+      }) : emptyList(listPath, 'sessions', route.query.q, 'A session holds locks on keys. Run "praetor lock" to create one.')
     })}`, route.id ? detail(route.id) : nothing),
 }
 
