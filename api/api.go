@@ -12,6 +12,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/access"
+	"praetor/internal/diagnosis"
 	"praetor/internal/lib/cache"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/gather"
@@ -73,6 +74,9 @@ type Config struct {
 	// Gossip returns the current members of the local gossip pool. If nil, no members
 	// are reported.
 	Gossip func(context.Context) []GossipMember
+	// Cluster returns the agent's view of the servers, for /v1/agent/status. If nil, no
+	// server is known.
+	Cluster func() diagnosis.Cluster
 	// SessionTTLMin is the minimum session TTL. Zero means 10 s.
 	SessionTTLMin time.Duration
 	// Access resolves the token of each request. If nil, ACLs are disabled and every
@@ -122,10 +126,13 @@ func New(cfg Config) *API {
 	if cfg.Gossip == nil {
 		cfg.Gossip = func(context.Context) []GossipMember { return nil }
 	}
+	if cfg.Cluster == nil {
+		cfg.Cluster = func() (none diagnosis.Cluster) { return none }
+	}
 	a := &API{cfg: cfg}
 	a.SetRates(cfg.Rates)
 	a.router = newRouter(a.statusRoutes(), a.kvRoutes(), a.sessionRoutes(), a.txnRoutes(), a.catalogRoutes(), a.overviewRoutes(), a.healthRoutes(), a.queryRoutes(),
-		a.agentRoutes(), a.agentLogRoutes(), a.eventRoutes(), a.agentServiceRoutes(), a.agentCheckRoutes(),
+		a.agentRoutes(), a.diagnosisRoutes(), a.agentLogRoutes(), a.eventRoutes(), a.agentServiceRoutes(), a.agentCheckRoutes(),
 		a.agentHealthRoutes(), a.operatorRoutes(), a.usageRoutes(), a.autopilotRoutes(), a.keyringRoutes(), a.coordinateRoutes(), a.snapshotRoutes(), a.aclRoutes())
 	a.cache = cache.New[string, *bufferedResponse](cfg.Context, cacheLimits, cfg.Jitter)
 	a.cache.ServersLostAt = cfg.ServersLostAt

@@ -19,7 +19,7 @@ import (
 // and policies. A token is therefore rejected as soon as its deletion has been
 // acknowledged.
 func (a *API) authorize(c *call, route *route, perm *permission, useCache bool) error {
-	if a.cfg.Access == nil || perm == public {
+	if a.cfg.Access == nil || perm == public || route.resolvesToken {
 		return nil
 	}
 	// Only LocalCaller recognizes the agent_recovery token.

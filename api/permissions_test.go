@@ -20,6 +20,7 @@ import (
 	"praetor/internal/access"
 	"praetor/internal/acl"
 	"praetor/internal/dev/testdepth"
+	"praetor/internal/diagnosis"
 )
 
 // newACLWorld returns a world with ACLs enabled.
@@ -31,8 +32,9 @@ func newACLWorld(ctx context.Context, defaultAllow, keyList bool) *world {
 		Tokens: &access.Tokens{Node: "n1"}, Store: w.store, Now: func() time.Time { return now().Add(w.store.Age) }, Log: slog.New(slog.DiscardHandler),
 	})
 	w.api = api.New(api.Config{Datacenter: "dc1", Agent: w.agent, Store: w.store, Access: w.guard, Now: now, Context: ctx,
-		Gossip: func(context.Context) []api.GossipMember { return []api.GossipMember{{Name: "n1"}} },
-		Seed:   func() (seed [32]byte) { seedCount++; seed[15] = byte(seedCount); return seed }})
+		Cluster: func() diagnosis.Cluster { return diagnosis.Cluster{Self: "n1"} },
+		Gossip:  func(context.Context) []api.GossipMember { return []api.GossipMember{{Name: "n1"}} },
+		Seed:    func() (seed [32]byte) { seedCount++; seed[15] = byte(seedCount); return seed }})
 	return w
 }
 
@@ -126,7 +128,7 @@ var requestsByPermission = map[string][]string{
 	"key_prefix:write:app/": {"DELETE kv/app/?recurse", `PUT txn [{"KV":{"Verb":"delete-tree","Key":"app/"}}]`},
 
 	"node:read:n1": {"GET coordinate/node/n1", "GET agent/members => n1", "GET catalog/nodes => n1", "GET catalog/nodes?cached => n1", "GET coordinate/nodes => n1", "GET catalog/node/1111 => n1",
-		"GET health/node/n1 => disk", "GET agent/checks => disk", "GET internal/ui/nodes => n1", "GET internal/ui/gossip => n1",
+		"GET health/node/n1 => disk", "GET agent/checks => disk", "GET internal/ui/nodes => n1", "GET internal/ui/gossip => n1", "GET agent/status => n1",
 		`PUT txn [{"Node":{"Verb":"get","Node":{"Node":"n1"}}}] => 10.0.0.1`},
 	"node:write:n1": {"PUT agent/maintenance?enable=true", `PUT agent/check/register {"Name":"c","TTL":"1m"}`, "PUT agent/check/deregister/disk", "PUT agent/check/pass/disk",
 		"PUT agent/check/warn/disk", "PUT agent/check/fail/disk", `PUT agent/check/update/disk {"Status":"passing"}`, `PUT coordinate/update {"Node":"n1",` + coordJSON + `}`,

@@ -21,15 +21,16 @@ type method struct {
 
 // route describes a path.
 type route struct {
-	path       string   // "/v1/status/leader", or a prefix that ends in "/"
-	audience   audience // callers that may use the route
-	local      bool     // served by every agent; other routes need the Store
-	global     bool     // the response covers all datacenters, so ?dc= has no effect
-	crossDC    bool     // a local route that ?dc= still forwards to another datacenter
-	putDeletes bool     // PUT deletes data, so it is validated as strictly as DELETE
-	leaderless bool     // works without a leader, even without ?stale
-	methods    []method
-	stats      *routeStats // request metrics
+	path          string   // "/v1/status/leader", or a prefix that ends in "/"
+	audience      audience // callers that may use the route
+	local         bool     // served by every agent; other routes need the Store
+	global        bool     // the response covers all datacenters, so ?dc= has no effect
+	crossDC       bool     // a local route that ?dc= still forwards to another datacenter
+	putDeletes    bool     // PUT deletes data, so it is validated as strictly as DELETE
+	leaderless    bool     // works without a leader, even without ?stale
+	resolvesToken bool     // the handler identifies the caller itself
+	methods       []method
+	stats         *routeStats // request metrics
 }
 
 // method looks up an HTTP method. HEAD is treated as GET; net/http omits the body.

@@ -22,6 +22,17 @@ func (a Agent) Self(ctx context.Context) (self apitypes.Self, err error) {
 	return self, err
 }
 
+// Status reports what is failing in the datacenter or, if service is not empty, in that
+// service. It works without a leader.
+func (a Agent) Status(ctx context.Context, service string) (s apitypes.ClusterStatus, err error) {
+	query := url.Values{}
+	if service != "" {
+		query.Set("service", service)
+	}
+	_, err = a.c.get(ctx, "/v1/agent/status", query, &s)
+	return s, err
+}
+
 // Metrics returns the agent's metrics.
 func (a Agent) Metrics(ctx context.Context) (m apitypes.Metrics, err error) {
 	_, err = a.c.get(ctx, "/v1/agent/metrics", nil, &m)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -31,6 +32,9 @@ type command struct {
 	// local is true for commands that do not contact an agent and so have no -http-addr
 	// flag.
 	local bool
+	// failureCode, if not 0, replaces exitFailed, to which the command gives another
+	// meaning.
+	failureCode int
 }
 
 // An action runs a command after its flags have been parsed.
@@ -52,6 +56,11 @@ func (e usageError) Error() string { return string(e) }
 
 // errNegativeResult makes a command exit with exitNegativeResult and print no error.
 var errNegativeResult = errors.New("nothing matched")
+
+// exitCode makes a command exit with that code and print no error.
+type exitCode int
+
+func (e exitCode) Error() string { return fmt.Sprintf("exit status %d", int(e)) }
 
 // run parses the arguments, runs the command and returns the exit code.
 func (cmd command) run(ctx context.Context, args []string, s streams) int {
@@ -110,18 +119,21 @@ func rejectEmptyFlags(fs *flag.FlagSet, names ...string) (err error) {
 // report prints err, if it is not nil, and returns the corresponding exit code.
 func (cmd command) report(err error, conn connection, s streams) int {
 	var usage usageError
+	var code exitCode
 	switch {
 	case err == nil:
 		return exitOK
 	case errors.Is(err, errNegativeResult):
 		return exitNegativeResult
+	case errors.As(err, &code):
+		return int(code)
 	case errors.As(err, &usage):
 		fmt.Fprintf(s.stderr, "praetor %s: %v\nUsage: praetor %s %s\nRun 'praetor %s -h' for help.\n",
 			cmd.name, redact.Error(err), cmd.name, cmd.usage, cmd.name)
-		return exitFailed
+		return cmp.Or(cmd.failureCode, exitFailed)
 	}
 	fmt.Fprintf(s.stderr, "Error! %s\n", redact.Text(conn.explain(err)))
-	return exitFailed
+	return cmp.Or(cmd.failureCode, exitFailed)
 }
 
 // help returns the text that -h prints.

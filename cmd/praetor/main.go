@@ -38,7 +38,7 @@ func commands() []command {
 		keygenCommand, keyringCommand, rttCommand,
 		tlsCACreateCommand, tlsCertCreateCommand, tlsCertCheckCommand,
 		snapshotSaveCommand, snapshotRestoreCommand, snapshotInspectCommand,
-		infoCommand, debugCommand, reloadCommand, validateCommand, completionCommand(), versionCommand,
+		statusCommand, infoCommand, debugCommand, reloadCommand, validateCommand, completionCommand(), versionCommand,
 	}, aclCommands()...)
 }
 
@@ -170,7 +170,7 @@ var helpTopics = []struct {
 	{"Keys and coordination", []string{"kv", "lock", "session", "watch", "event"}},
 	{"Manage the cluster", []string{"members", "join", "force-leave", "operator", "snapshot"}},
 	{"Security", []string{"acl", "login", "logout", "tls", "keygen", "keyring"}},
-	{"Troubleshoot", []string{"info", "monitor", "debug"}},
+	{"Troubleshoot", []string{"status", "info", "monitor", "debug"}},
 	{"Other", []string{"completion", "version"}},
 }
 

@@ -6,12 +6,14 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"praetor/api"
+	"praetor/api/client"
 )
 
 var autopilotGetCommand = command{
@@ -139,7 +141,8 @@ losing quorum.
     n1    1b6  10.0.0.1:8300  alive   leader  true     0s       4711   ...
     n2    7e2  10.0.0.2:8300  alive   voter   true     12ms     4711   ...
 
-Exits with status 2 if any server is unhealthy.`,
+Exits with status 2 if any server is unhealthy. Without a leader, it reports
+which servers are missing and exits with status 1.`,
 	options: func(fs *flag.FlagSet) action {
 		asJSON := formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error { return autopilotHealth(ctx, c, *asJSON) }
@@ -151,6 +154,13 @@ func autopilotHealth(ctx context.Context, c *invocation, asJSON bool) error {
 		return err
 	}
 	h, err := c.client.Operator.Health(ctx)
+	var apiErr *client.Error
+	if errors.As(err, &apiErr) && apiErr.Status == http.StatusInternalServerError {
+		// Only a leader has this report, but any agent can explain why there is none.
+		if s, statusErr := fetchStatus(ctx, c, ""); statusErr == nil && !s.Quorum.OK {
+			return fmt.Errorf("%w\n%s", err, describeQuorum(s.Quorum))
+		}
+	}
 	if err != nil {
 		return err
 	}

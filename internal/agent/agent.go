@@ -251,7 +251,7 @@ func (a *Agent) newAPI(ctx context.Context, guard *access.Guard) *api.API {
 		SessionTTLMin:     a.cfg.Limits.SessionTTLMin,
 		Rates:             rateLimits(a.cfg.Limits.Rate),
 		DiscoveryMaxStale: a.cfg.HTTP.DiscoveryMaxStale, NoCache: !a.cfg.HTTP.UseCache, Context: ctx,
-		Gossip: a.gossipMembers, Access: guard, Jitter: a.opts.Rand.Duration, Seed: a.opts.Rand.Seed,
+		Gossip: a.gossipMembers, Cluster: a.clusterView, Access: guard, Jitter: a.opts.Rand.Duration, Seed: a.opts.Rand.Seed,
 	}
 	if !a.cfg.Statsd.NoHostname {
 		c.MetricsHost, _ = os.Hostname()

@@ -1,15 +1,13 @@
 package agent
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"praetor/internal/diagnosis"
 	"praetor/internal/roster"
-	"praetor/raft"
 	"praetor/swim"
 )
 
@@ -25,16 +23,11 @@ const (
 // long enough for machines that lost power together to come back up.
 const soloBootstrapDelay = 10 * time.Minute
 
-// recoveryDocs points operators to the recovery instructions, for when waiting will not
-// help.
-const recoveryDocs = "docs/manual/recover.md and 'praetor operator raft recover -h'"
-
 // reportWaiting periodically logs what this server is waiting for while it has no
-// cluster or its cluster has no leader. It runs until ctx is canceled. Without it, an
-// isolated server would log nothing, and the operator would not learn which setting or
-// server is missing.
+// cluster. It runs until ctx is canceled. Without it, an isolated server would log
+// nothing, and the operator would not learn which setting or server is missing.
 func (a *serverAgent) reportWaiting(ctx context.Context) {
-	start, leaderless := time.Now(), false
+	start := time.Now()
 	for wait := waitLogDelay; ; wait = waitLogInterval {
 		select {
 		case <-time.After(wait):
@@ -42,13 +35,7 @@ func (a *serverAgent) reportWaiting(ctx context.Context) {
 			return
 		}
 		expect, members := a.cfg.Server.BootstrapExpect, a.lan.Members()
-		if st := a.driver.core.Status(); len(st.Config.Voters) > 0 {
-			// Warn about a missing leader only if the previous check also found none,
-			// or if the core knows the reason.
-			if (leaderless || st.BlockedReason != "") && st.Leader == "" {
-				a.log.Warn("agent: " + cmp.Or(st.BlockedReason, leaderlessReason(st.Config, members)))
-			}
-			leaderless = st.Leader == ""
+		if len(a.driver.core.Status().Config.Voters) > 0 {
 			continue
 		}
 		if expect == 1 && time.Since(start) > soloBootstrapDelay && isAlone(a.nodeID, members) {
@@ -58,33 +45,6 @@ func (a *serverAgent) reportWaiting(ctx context.Context) {
 		}
 		a.log.Warn("agent: this server is not in a cluster yet: " + waitingReason(expect, a.nodeID, members))
 	}
-}
-
-// leaderlessReason explains why a cluster has been without a leader for some time.
-func leaderlessReason(c raft.Configuration, members []swim.Member) string {
-	reachable, needed := 0, len(c.Voters)/2+1
-	var wiped []string
-	for _, m := range members {
-		a := roster.ParseAgent(m)
-		switch {
-		case m.State != swim.Alive || !c.IsVoter(raft.NodeID(m.ID)):
-		case a.HasClusterTag && a.Cluster == 0:
-			wiped = append(wiped, m.Name)
-		default:
-			reachable++
-		}
-	}
-	text := fmt.Sprintf("this server's cluster has no leader: %d of %d voters are reachable with their logs, and %d are needed", reachable, len(c.Voters), needed)
-	switch {
-	case reachable >= needed:
-		return text + "; check that they can reach each other's server port, and read their logs"
-	case len(wiped) > 0:
-		text += "; these servers have lost their logs and cannot vote: " + strings.Join(wiped, ", ")
-	}
-	if len(c.Voters)-len(wiped) < needed {
-		return text + ". Restore their raft directories, or read " + recoveryDocs
-	}
-	return text + "; restart the other servers. If they are permanently lost, read " + recoveryDocs
 }
 
 // isAlone reports whether no other server is alive.
@@ -104,7 +64,7 @@ func waitingReason(expect int, selfID string, members []swim.Member) string {
 			continue
 		}
 		if tags.Cluster != 0 && m.ID != selfID {
-			return fmt.Sprintf("waiting for the leader of %s's cluster to add it; if that cluster has permanently lost its quorum, read %s", m.Name, recoveryDocs)
+			return fmt.Sprintf("waiting for the leader of %s's cluster to add it; if that cluster has permanently lost its quorum, read %s", m.Name, diagnosis.RecoveryDocs)
 		}
 		servers++
 		if tags.Expect != expect && tags.Expect != 0 {

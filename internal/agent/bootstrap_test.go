@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"praetor/internal/roster"
-	"praetor/raft"
 	"praetor/swim"
 )
 
@@ -36,23 +34,6 @@ func TestWaitingReason(t *testing.T) {
 		}
 		if got := waitingReason(c.expect, "s1", append(c.others, self)); !strings.Contains(got, c.want) {
 			t.Errorf("waitingReason(expect=%d, %d other members) = %q, want it to contain %q", c.expect, len(c.others), got, c.want)
-		}
-	}
-}
-
-func TestLeaderlessReason(t *testing.T) {
-	c := raft.Configuration{Voters: []raft.Peer{{ID: "s1"}, {ID: "s2"}, {ID: "s3"}}}
-	wiped := func(id string) swim.Member {
-		return swim.Member{ID: id, Name: id, Tags: map[string]string{roster.TagCluster: "0"}}
-	}
-	for want, others := range map[string][]swim.Member{
-		"1 of 3 voters are reachable with their logs, and 2 are needed; restart the other": {{ID: "s2", State: swim.Dead}, {ID: "s9"}},
-		"cannot vote: s2, s3. Restore their raft directories, or read " + recoveryDocs:     {wiped("s2"), wiped("s3")},
-		"cannot vote: s2; restart the other":                                               {wiped("s2")},
-		"check that they can reach each other's server port":                               {{ID: "s2"}},
-	} {
-		if got := leaderlessReason(c, append(others, swim.Member{ID: "s1"})); !strings.Contains(got, want) {
-			t.Errorf("leaderlessReason() = %q, want it to contain %q", got, want)
 		}
 	}
 }

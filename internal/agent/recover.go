@@ -16,6 +16,7 @@ import (
 	"praetor/api/archive"
 	"praetor/internal/agent/durable"
 	"praetor/internal/agent/telemetry"
+	"praetor/internal/diagnosis"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/shell"
 	"praetor/internal/lib/textfile"
@@ -195,7 +196,7 @@ func (a *Agent) divergenceError(reason string) error {
 This server has stopped, and its log is preserved. To save its data, run
     praetor operator raft recover -data-dir=%s -save=%s
 Then, to rejoin the cluster, remove the directory %s and start the server again.
-To keep this server's history instead, read %s`, reason, shell.Quote(a.data.file()), shell.Quote(a.cfg.Node.Name+"-diverged.snap"), a.data.file("raft"), recoveryDocs)
+To keep this server's history instead, read %s`, reason, shell.Quote(a.data.file()), shell.Quote(a.cfg.Node.Name+"-diverged.snap"), a.data.file("raft"), diagnosis.RecoveryDocs)
 }
 
 // peersFileEntry is an element of peers.json.

@@ -103,6 +103,7 @@ func (a *serverAgent) serveServerPort(ctx context.Context, l net.Listener) {
 	a.datacenters.binder.serve(port)
 	a.spawn(func() { port.Run(ctx) })
 	a.spawn(func() { a.reportWaiting(ctx) })
+	a.spawn(func() { a.reportQuorum(ctx) })
 	if a.driver.disk != nil {
 		a.spawn(func() { a.driver.disk.run(ctx.Done()) })
 		a.spawn(func() { a.storeCommitMarks(ctx) })

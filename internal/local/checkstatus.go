@@ -70,11 +70,11 @@ func (s *State) setStatus(now time.Duration, c *check, status, output string) {
 	output = tail(output, min(c.def.Policy.OutputMax, s.cfg.OutputMax))
 	statusChanged, firstResult := status != c.status, !c.results.hasResult
 	c.results.hasResult = true
+	if statusChanged || firstResult && status != catalog.Passing {
+		s.emitStatus(c, status, output)
+	}
 	if !statusChanged && output == c.output {
 		return
-	}
-	if statusChanged {
-		s.emitStatusChange(c, status)
 	}
 	s.invalidateAliases(c)
 	c.status, c.output = status, output
@@ -107,13 +107,17 @@ func (s *State) SetDiscardOutput(discard bool) {
 	}
 }
 
-// emitStatusChange reports a change in a check's status to the driver.
-func (s *State) emitStatusChange(c *check, status string) {
-	kind := CheckFailing
-	if status == catalog.Passing {
-		kind = CheckRecovered
+// emitStatus reports a change in a check's status to the driver, or a first result that
+// confirms the failing status that the check started with.
+func (s *State) emitStatus(c *check, status, output string) {
+	e := Event{Kind: CheckFailing, ID: c.def.ID, Text: fmt.Sprintf("check %s is now %s (was %s)", c.def.ID, status, c.status), Output: output}
+	switch status {
+	case catalog.Passing:
+		e.Kind = CheckRecovered
+	case c.status:
+		e.Text = fmt.Sprintf("check %s is %s", c.def.ID, status)
 	}
-	s.emitEvent(kind, c.def.ID, "check %s is now %s (was %s)", c.def.ID, status, c.status)
+	s.out.Events = append(s.out.Events, e)
 }
 
 // updateReapTimer starts or stops the timer that deregisters a service whose check
@@ -155,6 +159,11 @@ func MaintenanceCheck(serviceID, reason string) Check {
 // to. ok is false if checkID is not a service maintenance check.
 func MaintenanceServiceID(checkID string) (serviceID string, ok bool) {
 	return strings.CutPrefix(checkID, serviceMaintenancePrefix)
+}
+
+// IsMaintenance reports whether checkID belongs to a node or service maintenance check.
+func IsMaintenance(checkID string) bool {
+	return checkID == nodeMaintenanceID || strings.HasPrefix(checkID, serviceMaintenancePrefix)
 }
 
 // SetMaintenance enables or disables maintenance mode for a service, or for the node if

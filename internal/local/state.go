@@ -133,7 +133,7 @@ const (
 	ForeignItem                     // the catalog has an item that this agent does not know; it will be removed
 	SyncError                       // a call failed and will be retried
 	SyncOK                          // a call has succeeded after a SyncError
-	CheckFailing                    // the check became warning or critical
+	CheckFailing                    // the check became warning or critical, or its first result was
 	CheckRecovered                  // the check became passing
 )
 
@@ -142,6 +142,8 @@ type Event struct {
 	Kind EventKind
 	ID   string // the service or check ID, or ""
 	Text string // one line
+
+	Output string // CheckFailing and CheckRecovered: the check's output
 }
 
 // Effects returns the actions that have become due since the last call. The driver

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -14,8 +15,10 @@ import (
 	"praetor/internal/acl"
 	"praetor/internal/agent/loop"
 	"praetor/internal/agent/services/probe"
+	"praetor/internal/diagnosis"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/network"
+	"praetor/internal/lib/redact"
 	"praetor/internal/local"
 	"praetor/internal/state"
 )
@@ -59,6 +62,8 @@ type Registry struct {
 	log          *slog.Logger
 	watch        *serviceWatch // nil if no caller is waiting
 	waiters      syncWaiters
+
+	warnedNoLeader bool // since the last successful sync; accessed only on the loop
 
 	tokens     *access.Tokens
 	agentToken func() access.Credential
@@ -232,14 +237,31 @@ func (r *Registry) handleEvent(ev local.Event) {
 		r.log.Warn("agent: "+ev.Text, "service", ev.ID)
 		r.removeServiceFiles(ev.ID, r.state.TakeRemovedChecks())
 	case local.CheckFailing:
-		r.log.Warn("agent: "+ev.Text, "check", ev.ID)
+		r.log.Warn("agent: "+ev.Text, "check", ev.ID, "reason", loggedReason(ev.Output))
 	case local.CheckRecovered:
 		r.log.Info("agent: "+ev.Text, "check", ev.ID)
 	case local.SyncError:
-		r.log.Warn("agent: anti-entropy: " + ev.Text)
+		// Every retry fails for as long as there is no leader, and one warning says it all.
+		level, noLeader := slog.LevelWarn, strings.Contains(ev.Text, state.ErrNoLeader.Error())
+		if noLeader && r.warnedNoLeader {
+			level = slog.LevelDebug
+		}
+		r.warnedNoLeader = r.warnedNoLeader || noLeader
+		r.log.Log(r.ctx, level, "agent: anti-entropy: "+ev.Text)
 	default:
+		r.warnedNoLeader = r.warnedNoLeader && ev.Kind != local.SyncOK
 		r.log.Info("agent: anti-entropy: "+ev.Text, "id", ev.ID)
 	}
+}
+
+// loggedReason returns the part of a check's output that belongs in the log, which has
+// more readers than the catalog. It omits the body of an HTTP response, and anything
+// that looks like a secret.
+func loggedReason(output string) string {
+	if strings.HasPrefix(output, "HTTP ") {
+		output, _, _ = strings.Cut(output, " Output: ")
+	}
+	return diagnosis.Reason(redact.Strict(output))
 }
 
 // stopSyncTimeout is how long a leaving agent waits for its calls in flight.

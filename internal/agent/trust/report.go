@@ -20,7 +20,7 @@ func (p *Policy) Run(ctx context.Context) {
 	var logged []any
 	for {
 		if attrs := p.effectiveSettings(); !slices.Equal(attrs, logged) {
-			p.log.Info("tls: in force", attrs...)
+			p.log.Info(p.headline(), attrs...)
 			logged = attrs
 		}
 		select {
@@ -32,6 +32,14 @@ func (p *Policy) Run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// headline returns the message of the summary line that Run logs.
+func (p *Policy) headline() string {
+	if s := p.current.Load(); s.VerifyServerName || s.VerifyOutgoing || p.HasKey() || s.https.own != nil || p.cfg.Server.Enabled && s.rpc.own != nil {
+		return "tls: in force"
+	}
+	return "tls: off"
 }
 
 // effectiveSettings returns the attributes of the summary line that Run logs.

@@ -1,0 +1,226 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"praetor/api"
+	"praetor/api/client"
+	"praetor/catalog"
+	"praetor/internal/apitypes"
+)
+
+var statusCommand = command{
+	name:     "status",
+	usage:    "[options] [SERVICE]",
+	synopsis: "show what is failing, why and since when",
+	about: `
+Shows the quorum, the failing nodes and the failing services, worst first.
+With SERVICE, shows the instances of that service that are not passing. It
+works without a leader, and on a client agent even without any server.
+
+    $ praetor status
+    CRITICAL: dc1, as seen by s1
+    Leader s1: 3 of 3 servers reachable, 2 needed
+
+    Service  Status    Failing  For  Node  Reason
+    search   critical  2 of 2   14m  web1  HTTP 503 Service Unavailable
+
+Exit status:
+
+    0  nothing is failing; maintenance does not count
+    1  warning: a server, a node or some instances are failing
+    2  critical: there is no leader, or a service has no usable instance
+    3  the agent could not be asked, or the command line is wrong`,
+	failureCode: exitStatusUnknown,
+	options: func(fs *flag.FlagSet) action {
+		asJSON := formatFlag(fs)
+		all := fs.Bool("all", false, "show every row and longer reasons, instead of one screen")
+		return func(ctx context.Context, c *invocation) error { return status(ctx, c, *asJSON, *all) }
+	},
+}
+
+// The exit codes of 'praetor status' follow the convention of Nagios plugins.
+const (
+	exitStatusWarning  = 1
+	exitStatusCritical = 2
+	exitStatusUnknown  = 3
+)
+
+func status(ctx context.Context, c *invocation, asJSON, all bool) error {
+	service := strings.Join(c.args, "")
+	if len(c.args) > 1 || len(c.args) == 1 && service == "" {
+		return usageError("expected at most one service name, after any options")
+	}
+	s, err := fetchStatus(ctx, c, service)
+	switch {
+	case err != nil:
+		return err
+	case asJSON:
+		if err := printJSON(c.stdout, s); err != nil {
+			return err
+		}
+	default:
+		statusScreen{c.stdout, s, all}.print(service)
+	}
+	switch s.Level {
+	case apitypes.LevelOK:
+		return nil
+	case apitypes.LevelWarning:
+		return exitCode(exitStatusWarning)
+	}
+	return exitCode(exitStatusCritical)
+}
+
+// statusTimeout is longer than an agent takes to give up on its servers.
+const statusTimeout = 5 * time.Second
+
+func fetchStatus(ctx context.Context, c *invocation, service string) (api.ClusterStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	s, err := c.client.Agent.Status(ctx, service)
+	switch {
+	case client.IsNotFound(err):
+		err = errors.New("the agent, or the server that it asked, runs an older release that cannot report its status: upgrade it, or use 'praetor members' and 'praetor operator autopilot health'")
+	case errors.Is(err, context.DeadlineExceeded):
+		err = fmt.Errorf("no response within %v: the agent at %s is stuck, or cannot reach the requested datacenter", statusTimeout, c.client.Address())
+	}
+	return s, err
+}
+
+// Limits that keep the output within 24 lines.
+const (
+	screenRows   = 13 // for all tables together
+	screenNodes  = 4  // if the services need the rest
+	screenReason = 60 // characters
+)
+
+// statusScreen prints a status for people.
+type statusScreen struct {
+	w io.Writer
+	api.ClusterStatus
+	all bool
+}
+
+func (s statusScreen) print(service string) {
+	fmt.Fprintf(s.w, "%s: %s", strings.ToUpper(s.Level), s.Datacenter)
+	if s.Agent != "" {
+		fmt.Fprintf(s.w, ", as seen by %s", s.Agent)
+	}
+	fmt.Fprintf(s.w, "\n%s\n", describeQuorum(s.Quorum))
+	switch {
+	case s.NoCatalog:
+		fmt.Fprintln(s.w, "The health of services is unknown: no server can supply the catalog.")
+	case s.Stale:
+		fmt.Fprintln(s.w, "The health of services is as of the last leader, and may be out of date.")
+	}
+	if s.Filtered {
+		fmt.Fprintln(s.w, "Filtered by ACLs: only what the token is known to be allowed to read is shown.")
+	}
+	if service == "" {
+		s.printOverview()
+	} else if len(s.Services) > 0 {
+		s.printService(s.Services[0])
+	}
+}
+
+// describeQuorum returns one line if there is a leader, and otherwise also the advice.
+func describeQuorum(q api.Quorum) string {
+	if q.OK {
+		return "Leader " + q.Leader + ": " + q.Summary
+	}
+	return "No quorum: " + q.Summary + "\nWhat to do: " + q.Advice
+}
+
+func (s statusScreen) printOverview() {
+	var nodes, services [][]string
+	for _, f := range slices.Concat(s.FailedNodes, s.UnhealthyNodes) {
+		if f.CheckID == catalog.SerfHealth {
+			f.Status = "failed"
+		}
+		nodes = append(nodes, []string{f.Node, f.Status, s.age(f.Since), f.Reason})
+	}
+	for _, v := range s.Services {
+		n := v.Critical + v.Warning
+		if v.Status == apitypes.InMaintenance {
+			n = v.Maintenance
+		}
+		services = append(services, []string{v.Name, v.Status, fmt.Sprintf("%d of %d", n, v.Total), s.age(v.Since), v.Node, v.Reason})
+	}
+	nodeRows := min(len(nodes), max(screenNodes, screenRows-len(services)))
+	s.printRows([]string{"Node", "Status", "For", "Reason"}, nodes, nodeRows)
+	s.printRows([]string{"Service", "Status", "Failing", "For", "Node", "Reason"}, services, screenRows-nodeRows)
+	if len(nodes)+len(services) == 0 && !s.NoCatalog {
+		fmt.Fprintln(s.w, "No failing nodes or services.")
+	}
+}
+
+func (s statusScreen) printService(v api.ServiceStatus) {
+	if v.Total == 0 {
+		fmt.Fprintf(s.w, "Service %s: %s\n", v.Name, v.Reason)
+		return
+	}
+	fmt.Fprintf(s.w, "Service %s: %d of %d passing", v.Name, v.Passing, v.Total)
+	for i, n := range []int{v.Critical, v.Warning, v.Maintenance} {
+		if n > 0 {
+			fmt.Fprintf(s.w, ", %d %s", n, []string{"critical", "warning", "in maintenance"}[i])
+		}
+	}
+	fmt.Fprintln(s.w)
+	var rows [][]string
+	for _, f := range s.Instances {
+		rows = append(rows, []string{f.ServiceID, f.Node, f.Status, s.age(f.Since), f.CheckID, f.Reason})
+	}
+	s.printRows([]string{"Instance", "Node", "Status", "For", "Check", "Reason"}, rows, screenRows)
+}
+
+// printRows prints a table whose last column is a reason. Unless -all is set, it prints
+// at most limit rows. The column "For" is omitted if no duration is known.
+func (s statusScreen) printRows(header []string, rows [][]string, limit int) {
+	if len(rows) == 0 {
+		return
+	}
+	omitted := 0
+	if !s.all && len(rows) > limit {
+		rows, omitted = rows[:limit], len(rows)-limit
+	}
+	age, last := slices.Index(header, "For"), len(header)-1
+	anyAge := slices.ContainsFunc(rows, func(row []string) bool { return row[age] != "" })
+	table := append([][]string{header}, rows...)
+	for i, row := range table {
+		if reason := []rune(row[last]); !s.all && len(reason) > screenReason {
+			row[last] = string(reason[:screenReason-3]) + "..."
+		}
+		if !anyAge {
+			table[i] = slices.Delete(row, age, age+1)
+		}
+	}
+	fmt.Fprintln(s.w)
+	printTable(s.w, table)
+	if omitted > 0 {
+		fmt.Fprintf(s.w, "... and %d more; use -all to see them\n", omitted)
+	}
+}
+
+// age returns the time since t in its one or two largest units, or "" if t is unknown.
+// It uses the clock of the agent, because this machine's may differ.
+func (s statusScreen) age(t time.Time) string {
+	d := max(0, s.Time.Sub(t))
+	switch {
+	case t.IsZero():
+		return ""
+	case d < time.Minute:
+		return fmt.Sprintf("%ds", d/time.Second)
+	case d < time.Hour:
+		return fmt.Sprintf("%dm", d/time.Minute)
+	case d < 24*time.Hour:
+		return fmt.Sprintf("%dh%dm", d/time.Hour, d/time.Minute%60)
+	}
+	return fmt.Sprintf("%dd%dh", d/time.Hour/24, d/time.Hour%24)
+}

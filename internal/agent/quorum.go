@@ -1,0 +1,66 @@
+package agent
+
+import (
+	"context"
+	"time"
+
+	"praetor/internal/diagnosis"
+)
+
+// clusterView returns what this agent knows about the servers.
+func (a *Agent) clusterView() diagnosis.Cluster {
+	c := diagnosis.Cluster{Self: a.cfg.Node.Name, Members: a.lan.Members()}
+	if a.client != nil {
+		identity, _ := a.client.servers.Servers()
+		c.IsClient, c.ID = true, identity.Cluster
+		return c
+	}
+	st := a.server.driver.core.Status()
+	c.Config, c.Leader, c.Blocked = st.Config, st.Leader, st.BlockedReason
+	if len(st.Config.Voters) == 0 && c.Blocked == "" {
+		c.Blocked = waitingReason(a.cfg.Server.BootstrapExpect, a.nodeID, c.Members)
+	}
+	return c
+}
+
+// How long a server must be without a leader before it logs a warning. If enough servers
+// seem reachable, it waits longer: either they elect a leader, or gossip finds out which
+// ones have failed.
+const (
+	quorumLostDelay = 5 * time.Second
+	leaderlessDelay = time.Minute
+)
+
+// reportQuorum logs a warning when this server's cluster has lost its quorum, another
+// whenever the diagnosis changes, and one line when there is a leader again. It runs
+// until ctx is canceled.
+func (a *serverAgent) reportQuorum(ctx context.Context) {
+	lastLed, logged := time.Now(), ""
+	for tick := time.Tick(time.Second); ; {
+		select {
+		case <-tick:
+		case <-ctx.Done():
+			return
+		}
+		st, outage := a.driver.core.Status(), time.Since(lastLed)
+		if st.Leader != "" || len(st.Config.Voters) == 0 { // reportWaiting covers the latter
+			if logged != "" {
+				q := diagnosis.Quorum(a.clusterView())
+				a.log.Info("cluster: quorum restored: "+q.Summary, "leader", q.Leader, "after", outage.Round(time.Second))
+			}
+			lastLed, logged = time.Now(), ""
+			continue
+		}
+		q := diagnosis.Quorum(a.clusterView())
+		delay := leaderlessDelay
+		if q.Reachable < q.Needed || st.BlockedReason != "" {
+			delay = quorumLostDelay
+		}
+		// While servers return one by one, there are briefly enough of them but no leader.
+		returning := logged != "" && delay == leaderlessDelay
+		if text := q.Summary + q.Advice; !q.OK && outage >= delay && text != logged && !returning {
+			a.log.Warn("cluster: quorum lost, so this server has no leader: "+q.Summary, "advice", q.Advice)
+			logged = text
+		}
+	}
+}
