@@ -33,7 +33,7 @@ async function call(method, path, body, token) {
     throw new ApiError(0, 'The agent cannot be reached.')
   }
   const text = await response.text()
-  if (!response.ok && response.status !== 409) throw new ApiError(response.status, text.trim())
+  if (!response.ok && !(response.status === 409 && path === 'txn')) throw new ApiError(response.status, text.trim())
   const warnings = [...(response.headers.get('Warning') ?? '').matchAll(/299 praetor "((?:[^"\\]|\\.)*)"/g)].map(([, warning]) => warning.replace(/\\(["\\])/g, '$1'))
   return {body: text === '' ? null : parseJSON(text), warnings}
 }

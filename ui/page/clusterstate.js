@@ -6,7 +6,6 @@ import {anonymousID} from './acl.js'
 import {encode} from './route.js'
 import {selectedDC, isUnreachable} from './datacenter.js'
 import {serfCheckID} from './health.js'
-import {checkChanges, leaderChanges, addEntries} from './history.js'
 import {summarize} from './summary.js'
 
 /** @typedef {import('./health.js').Check} Check */
@@ -33,10 +32,6 @@ export const isRemoteDC = () => selectedDC !== '' && selectedDC !== app.body(dat
 /** Returns the API path that lists a node's services, to show which are affected when it fails. */
 const nodeServicesPath = (/** @type {string} */ node) => `/v1/catalog/node-services/${encode(node)}?stale`
 
-/** Changes since the page was opened, newest first.
- * @type {(import('./history.js').TimelineEntry & {times: number})[]} */
-export const timeline = []
-
 /** Returns up to limit nodes that gossip reports as failed.
  * @param {number} [limit] */
 export const failedNodes = (limit = Infinity) => /** @type {Check[]} */ (app.body(failingPath) ?? []).filter(check => check.CheckID === serfCheckID && check.Status === 'critical').map(check => check.Node).slice(0, limit)
@@ -61,13 +56,3 @@ export const clusterSummary = () => (!app.hasResponse(failingPath) && !isLeaderl
 /** Returns the number of services in a usage response.
  * @param {{Usage: Record<string, {Services: number}>} | undefined} body */
 export const serviceCount = body => Object.values(body?.Usage ?? {}).reduce((sum, dc) => sum + dc.Services, 0)
-
-/** Adds the differences between two responses to the timeline.
- * @param {string} path @param {import('./live.js').LiveResponse} response @param {import('./live.js').LiveResponse | undefined} before */
-export function recordChanges(path, response, before) {
-  if (path === failingPath && before?.body && response.body) addEntries(timeline, checkChanges(before.body, response.body, Date.now()))
-  if (path === serversPath && before && before.status !== 403 && response.status !== 403) addEntries(timeline, leaderChanges(leaderOf(before), leaderOf(response), Date.now()))
-}
-
-/** @param {import('./live.js').LiveResponse} response */
-const leaderOf = ({status, body}) => (status < 500 && body ? body.Servers[body.Leader]?.Name ?? '' : '')

@@ -18,7 +18,11 @@ const icons = {
   kv: svg`<circle cx="5" cy="11" r="3"/><path d="M7.2 8.8L14 2M11 5l2.2 2.2"/>`,
   sessions: svg`<rect x="2.5" y="7" width="11" height="7" rx="1.2"/><path d="M5 7V4.8a3 3 0 016 0V7"/>`,
   members: svg`<circle cx="8" cy="3.5" r="2"/><circle cx="3.5" cy="12" r="2"/><circle cx="12.5" cy="12" r="2"/><path d="M7 5.3L4.4 10.2M9 5.3l2.6 4.9M5.5 12h5"/>`,
-  events: svg`<circle cx="8" cy="8" r="6.3"/><path d="M8 4.3V8l2.6 1.8"/>`,
+  events: svg`<path d="M9 1.5L3 9.2h4.5L7 14.5l6-7.7H8.5z"/>`,
+  history: svg`<path d="M1.9 9.5A6.3 6.3 0 102.4 5.1M1.8 2v3.4h3.4M8 4.8V8l2.3 1.6"/>`,
+  added: svg`<circle cx="8" cy="8" r="6.3"/><path d="M5.2 8h5.6M8 5.2v5.6"/>`,
+  removed: svg`<circle cx="8" cy="8" r="6.3"/><path d="M5.2 8h5.6"/>`,
+  expand: svg`<path d="M6 3.5L10.5 8 6 12.5"/>`,
   cluster: svg`<path d="M2 13V9.5M6 13V4M10 13V6.5M14 13V2"/>`,
   datacenters: svg`<circle cx="8" cy="8" r="6.3"/><path d="M1.7 8h12.6M8 1.7c4.4 4 4.4 8.6 0 12.6M8 1.7c-4.4 4-4.4 8.6 0 12.6"/>`,
   access: svg`<path d="M8 1.5l5.5 2v4.2c0 3.2-2.2 5.5-5.5 6.8-3.3-1.3-5.5-3.6-5.5-6.8V3.5z"/>`,
@@ -67,10 +71,6 @@ export function toast(text) {
 
 /** @param {string[]} tags @param {(tag: string) => string} [href] */
 export const tagList = (tags, href) => html`<span class="tags">${tags.map(tag => (href ? html`<a class="tag" href=${href(tag)}>${tag}</a>` : html`<span class="tag">${tag}</span>`))}</span>`
-
-/** Renders a relative time, with the exact time as a tooltip.
- * @param {number} time @param {(ms: number) => string} format */
-export const ago = (time, format) => html`<time datetime=${new Date(time).toISOString()} title=${new Date(time).toLocaleString()}>${format(Date.now() - time)} ago</time>`
 
 /** Renders an empty state.
  * @param {string} title @param {unknown} [details] */

@@ -43,7 +43,8 @@ function account() {
 /** Renders a notice if ACLs may have hidden results, naming the required permission.
  * @param {import('./app.js').Page} page */
 function hiddenResultsNotice(page) {
-  if (!page.permissions || !page.paths(app.route).some(mayBeFiltered)) return nothing
+  const paths = page.paths(app.route).filter(path => page.name === 'history' || !path.startsWith('/v1/history/')) // page.permissions does not cover them
+  if (!page.permissions || !paths.some(mayBeFiltered)) return nothing
   const isAnonymous = app.body(tokenPath)?.AccessorID === anonymousID
   return html`<p class="partial">${icon('access')}<span>${isAnonymous ? 'You are not signed in, so some results may be hidden.' : 'Some results are hidden from your token.'}
     To see them, you need ${page.permissions}.</span>${isAnonymous ? html`<button class="main" @click=${signIn}>Sign in…</button>` : html`<a href=${link('access')}>Your token</a>`}</p>`

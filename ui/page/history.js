@@ -1,47 +1,170 @@
-// The timeline of changes since the page was opened, derived by comparing successive responses. The
-// agent stores none of it.
+// Interprets the cluster's history of health events and key versions. The agent lists both newest
+// first, and so do the functions here.
 
-import {link} from './route.js'
+import {severity} from './health.js'
+import {count} from './format.js'
 
 /** @typedef {import('./health.js').Check} Check */
-/** @typedef {{time: number, kind: 'good' | 'warn' | 'bad' | 'info', text: string, href: string}} TimelineEntry */
+/** @typedef {{Index: number, Time: string, Type: string, Node: string, ServiceID?: string, ServiceName?: string, CheckID?: string,
+ *   CheckName?: string, From?: string, To?: string, Output?: string, AccessorID?: string}} HealthEvent */
+/** @typedef {{Flags: number | string, Value: string | null}} Content */
+/** Time is null for a value that was written before the key was tracked. Previous is null if the version
+ * created the key, or if what it replaced is no longer known.
+ * @typedef {Content & {Key: string, Index: number, Time: string | null, AccessorID?: string, Created: boolean, Deleted: boolean, Previous: Content | null}} Version */
+/** @typedef {{Subject: string, Index: number, Time: string | null, Reason: string}} Truncation */
+/** More reports that the request's limit left out older records.
+ * @typedef {{Recording: boolean, Since: string | null, Truncated: Truncation[] | null, More: boolean}} Coverage */
+/** @typedef {Coverage & {Events: HealthEvent[]}} HealthHistory */
+/** @typedef {Coverage & {Tracked: boolean, Versions: Version[]}} KeyHistory */
+/** The versions that one write created. Key is their key or, if there are several, their common folder.
+ * @typedef {{Index: number, Time: string | null, AccessorID?: string, Key: string, versions: Version[]}} KeyChange */
 
-/** The maximum number of entries to retain. */
-const maxEntries = 500
+/** Converts a time from the API to milliseconds, or to 0 if it is unknown.
+ * @param {string | null | undefined} time */
+export const timeOf = time => Math.max(0, Date.parse(time ?? '') || 0)
 
-/** Returns the changes between two lists of non-passing checks.
- * @param {Check[]} before @param {Check[]} after @param {number} time @returns {TimelineEntry[]} */
-export function checkChanges(before, after, time) {
-  const id = (/** @type {Check} */ c) => c.Node + '\n' + c.CheckID
-  const old = new Map(before.map(check => [id(check), check]))
-  const current = new Map(after.map(check => [id(check), check]))
-  const worse = after.filter(check => old.get(id(check))?.Status !== check.Status)
-  const better = before.filter(check => !current.has(id(check)))
-  return [...worse.map(check => checkEntry(check, check.Status, time)), ...better.map(check => checkEntry(check, 'passing again or was removed', time))]
+/** @param {HealthEvent} event */
+export const subjectOf = event => (event.ServiceName ? `${event.ServiceName} on ${event.Node}` : `Node ${event.Node}`)
+
+/** Describes what happened to an event's subject.
+ * @param {HealthEvent} event */
+export function describeEvent({Type, CheckName, CheckID, From, To}) {
+  const check = CheckName || CheckID
+  if (Type === 'check') return From ? `${check} went from ${From} to ${To}` : `${check} was added as ${To}`
+  return Type === 'check-removed' ? `${check} was removed` : Type.replace(/^(service|node)-/, 'was ')
 }
 
-/** @param {Check} check @param {string} state @param {number} time @returns {TimelineEntry} */
-function checkEntry(check, state, time) {
-  const subject = check.ServiceName ? `${check.ServiceName} on ${check.Node}` : `Node ${check.Node}`
-  const kind = state === 'critical' ? 'bad' : state === 'warning' ? 'warn' : 'good'
-  return {time, kind, text: `${subject}: ${check.Name || check.CheckID} is ${state}`,
-    href: check.ServiceName ? link('services', check.ServiceName) : link('nodes', check.Node)}
-}
-
-/** @param {string} before @param {string} after leader names, "" for none @param {number} time @returns {TimelineEntry[]} */
-export function leaderChanges(before, after, time) {
-  if (before === after) return []
-  return [after ? {time, kind: 'info', text: `${after} is the leader`, href: link('cluster')} : {time, kind: 'bad', text: 'There is no leader', href: link('cluster')}]
-}
-
-/** Adds entries to the timeline, newest first. An entry that repeats within a minute is merged with the
- * earlier one and counted.
- * @param {(TimelineEntry & {times: number})[]} timeline @param {TimelineEntry[]} entries */
-export function addEntries(timeline, entries) {
-  for (const entry of entries) {
-    const i = timeline.findIndex(h => h.text === entry.text && entry.time - h.time < 60_000)
-    const times = i < 0 ? 1 : timeline.splice(i, 1)[0].times + 1
-    timeline.unshift({...entry, times})
+/** Groups versions by the write that created them.
+ * @param {Version[]} versions @returns {KeyChange[]} */
+export function keyChanges(versions) {
+  /** @type {Map<number, KeyChange>} */
+  const changes = new Map()
+  for (const version of versions) {
+    const {Index, Time, AccessorID, Key} = version
+    const change = changes.get(Index) ?? {Index, Time, AccessorID, Key, versions: []}
+    if (change.versions.push(version) > 1) change.Key = commonFolder(change.Key, Key)
+    changes.set(Index, change)
   }
-  timeline.length = Math.min(timeline.length, maxEntries)
+  return [...changes.values()]
+}
+
+/** @param {string} a @param {string} b */
+function commonFolder(a, b) {
+  let n = 0
+  while (n < a.length && a[n] === b[n]) n++
+  return a.slice(0, a.slice(0, n).lastIndexOf('/') + 1)
+}
+
+/** Example: "changed", "3 keys deleted".
+ * @param {KeyChange} change */
+export function describeChange({versions}) {
+  const verb = versions.every(version => version.Deleted) ? 'deleted' : versions.every(version => version.Created) ? 'created' : 'changed'
+  return versions.length === 1 ? verb : `${count(versions.length, 'key')} ${verb}`
+}
+
+/** Merges health events and key changes in log order. If the agent left out the older entries of one
+ * list, the result ends where that list does. Otherwise it would suggest that nothing happened in
+ * between.
+ * @param {HealthHistory} health @param {KeyHistory} [keys] @returns {(HealthEvent | KeyChange)[]} */
+export function merge(health, keys) {
+  const events = health.Events ?? [], versions = keys?.Versions ?? []
+  const oldest = Math.max(health.More ? events.at(-1)?.Index ?? 0 : 0, keys?.More ? versions.at(-1)?.Index ?? 0 : 0)
+  return [...events, ...keyChanges(versions)].filter(entry => entry.Time && entry.Index >= oldest).sort((a, b) => b.Index - a.Index)
+}
+
+/** Returns the event that gave a check its current status, if it was recorded.
+ * @param {HealthEvent[]} events @param {Check} check */
+export function lastTransition(events, check) {
+  const event = events.find(e => e.Node === check.Node && e.CheckID === check.CheckID)
+  return event?.Type === 'check' && event.To === check.Status ? event : undefined
+}
+
+/** How long before a failure a key change counts as a possible cause, in milliseconds. */
+const causeWindow = 3_600_000
+
+/** Returns the key changes that shortly preceded any of the failures, the closest first. gap is the
+ * time from the change to the failure in milliseconds.
+ * @param {HealthEvent[]} failures @param {Version[]} versions @returns {(KeyChange & {gap: number})[]} */
+export function changesBefore(failures, versions) {
+  const gapAfter = (/** @type {KeyChange} */ change) => Math.min(...failures.filter(f => f.Index > change.Index).map(f => timeOf(f.Time) - timeOf(change.Time)))
+  return keyChanges(versions).map(change => ({...change, gap: gapAfter(change)})).filter(({gap}) => gap <= causeWindow).sort((a, b) => a.gap - b.gap)
+}
+
+/** The states of one check or instance over time, oldest first. The first step is at -Infinity. A state
+ * is a check status, or "absent". An instance counts as passing while it is registered.
+ * @typedef {{Node: string, ServiceID: string, CheckID: string, name: string, steps: {time: number, state: string}[]}} Series */
+/** @typedef {{Node: string, ServiceID?: string, CheckID?: string, Name?: string, Status?: string}} Current a check or an instance that exists now */
+
+/** Replays events into one series for each check and instance. Those without events have had their
+ * current state all along.
+ * @param {HealthEvent[]} events @param {Current[]} current @returns {Series[]} */
+export function replay(events, current) {
+  /** @type {Map<string, Series>} */
+  const all = new Map()
+  /** @param {Current} subject @param {string} state the initial state */
+  const seriesOf = ({Node, ServiceID = '', CheckID = '', Name}, state) => {
+    const id = JSON.stringify(CheckID ? [Node, CheckID] : [Node, '', ServiceID])
+    const series = all.get(id) ?? {Node, ServiceID, CheckID, name: Name || CheckID, steps: [{time: -Infinity, state}]}
+    all.set(id, series)
+    return series
+  }
+  for (const event of events.toReversed()) {
+    const states = {
+      'check': [event.From || 'absent', event.To ?? ''], 'check-removed': [event.From || 'passing', 'absent'],
+      'service-registered': ['absent', 'passing'], 'service-deregistered': ['passing', 'absent'],
+    }[event.Type]
+    if (states) seriesOf({...event, Name: event.CheckName}, states[0]).steps.push({time: timeOf(event.Time), state: states[1]})
+  }
+  for (const subject of current) seriesOf(subject, subject.Status ?? 'passing')
+  return [...all.values()]
+}
+
+/** @typedef {{from: number, to: number, state: string}} Segment */
+
+/** Returns the periods between two times in which the combined state of some series was constant. It
+ * is absent while the first series is absent, and otherwise the worst state among them.
+ * @param {Series[]} series @param {number} from @param {number} to
+ * @param {number} [complete] the time before which the state is "unknown" @returns {Segment[]} */
+export function segments(series, from, to, complete = from) {
+  if (complete > from) return [{from, to: complete, state: 'unknown'}, ...segments(series, complete, to)]
+  const steps = series.flatMap((s, i) => s.steps.map(step => ({i, state: step.state, time: Math.max(from, step.time)}))).sort((a, b) => a.time - b.time)
+  const states = series.map(() => 'absent')
+  /** @type {Segment[]} */
+  const result = []
+  steps.forEach(({i, state, time}, n) => {
+    states[i] = state
+    if (steps[n + 1]?.time === time) return // simultaneous steps take effect together
+    const combined = states[0] === 'absent' ? 'absent' : states.filter(s => s !== 'absent').reduce((a, b) => (severity(b) > severity(a) ? b : a))
+    const last = result.at(-1)
+    if (last?.state === combined) return
+    if (last) last.to = time
+    result.push({from: time, to, state: combined})
+  })
+  return result
+}
+
+/** One row of a timeline. @typedef {{name: string, series: Series[]}} Lane */
+
+/** Returns one lane for each instance. It combines the instance's checks with those of its node, as DNS
+ * does.
+ * @param {Series[]} all @returns {Lane[]} */
+export function instanceLanes(all) {
+  /** @type {Map<string, Series[]>} */
+  const byNode = new Map(all.map(series => [series.Node, []]))
+  for (const series of all) byNode.get(series.Node)?.push(series)
+  return all.filter(series => !series.CheckID).map(instance => {
+    const onNode = byNode.get(instance.Node) ?? []
+    const name = onNode.some(s => !s.CheckID && s !== instance) ? `${instance.Node}: ${instance.ServiceID}` : instance.Node
+    return {name, series: [instance, ...onNode.filter(s => s.CheckID && [instance.ServiceID, ''].includes(s.ServiceID))]}
+  })
+}
+
+/** Returns one lane for each check.
+ * @param {Series[]} all @returns {Lane[]} */
+export const checkLanes = all => all.filter(s => s.CheckID).map(s => ({name: s.ServiceID ? `${s.ServiceID}: ${s.name}` : s.name, series: [s]}))
+
+/** Returns the time up to which a lane may have lost records, or 0.
+ * @param {Lane} lane @param {Truncation[]} truncations */
+export function completeSince({series}, truncations) {
+  return Math.max(0, ...truncations.filter(({Subject}) => Subject === '' || Subject.includes(series[0].Node)).map(t => timeOf(t.Time)))
 }

@@ -30,7 +30,7 @@ export class Live {
   #failures = 0
   #retry = 0
 
-  /** @param {(path: string, response: LiveResponse | undefined, before: LiveResponse | undefined) => void} onChange */
+  /** @param {() => void} onChange called when a response or the state changes */
   constructor(onChange) {
     this.onChange = onChange
     document.addEventListener('visibilitychange', () => (document.hidden ? this.#close() : this.#connect()))
@@ -41,6 +41,7 @@ export class Live {
    * navigating back to a list does not flicker.
    * @param {string[]} paths */
   watch(paths) {
+    paths = [...new Set(paths)]
     if (paths.join('\n') === this.#paths.join('\n')) return
     this.#paths = paths
     for (const [path, response] of this.responses) if (!paths.includes(path)) response.index = '' // permissions can change without the index changing
@@ -71,7 +72,7 @@ export class Live {
     }
     if (this.#controller !== controller) return // a newer connection replaced this one
     this.state = this.rejectedStatus ? 'rejected' : 'disconnected'
-    this.onChange('', undefined, undefined)
+    this.onChange()
     this.#retry = setTimeout(() => this.#connect(), Math.min(300 * 2 ** this.#failures++, 5000))
   }
 
@@ -87,14 +88,14 @@ export class Live {
       this.hasNewVersion = line.version !== this.version
     }
     if (line.ask === undefined) {
-      if (reconnected) this.onChange('', undefined, undefined)
+      if (reconnected) this.onChange()
       return
     }
     const path = paths[line.ask]
     const before = this.responses.get(path)
     if (line.error && line.status !== 403 && before?.body !== undefined) line.body = before.body // stale data is better than none
     this.responses.set(path, line)
-    this.onChange(path, line, before)
+    this.onChange()
   }
 }
 

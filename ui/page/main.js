@@ -9,15 +9,12 @@ import {frame} from './frame.js'
 import {listenForShortcuts} from './keys.js'
 import {Live} from './live.js'
 import {pageOf} from './pages.js'
-import {recordChanges, sharedPaths} from './clusterstate.js'
+import {sharedPaths} from './clusterstate.js'
 import {restoreTheme} from './theme.js'
 
 const root = /** @type {HTMLElement} */ (document.getElementById('page'))
 
-app.live = new Live((path, response, before) => {
-  if (response) tryOr(() => recordChanges(path, response, before), () => {})
-  app.draw()
-})
+app.live = new Live(() => app.draw())
 
 let drawn = false
 app.setRenderer(() => {

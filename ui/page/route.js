@@ -7,7 +7,7 @@
 
 /** @typedef {{page: string, id: string, query: Record<string, string>, dc?: string}} Route dc is set only if the route names one */
 
-const pages = new Set(['services', 'nodes', 'kv', 'sessions', 'members', 'events', 'cluster', 'datacenters', 'access'])
+const pages = new Set(['services', 'nodes', 'kv', 'history', 'sessions', 'members', 'events', 'cluster', 'datacenters', 'access'])
 
 /** Percent-encodes an ID for a route or an API path, preserving slashes.
  * @param {string} id */

@@ -11,7 +11,6 @@ import {withFilter, search} from '../page/filter.js'
 import {find} from '../page/find.js'
 import {destination, dryRun, folders, planError, parent, plan, transactions, tree} from '../page/folder.js'
 import {failingFirst, mostRelevant, worst} from '../page/health.js'
-import {checkChanges, leaderChanges, addEntries} from '../page/history.js'
 import {commitIndex, logTails} from '../page/quorum.js'
 import {summarize} from '../page/summary.js'
 import {bytesFrom, bytesOf, diffLines, hexDump, hexError, hexOf, jsonError, textOf, toBase64} from '../page/value.js'
@@ -140,17 +139,6 @@ test('failing items sort first, and names sort in natural order', () => {
   assert.deepEqual(found('Status == critical'), ['web10', 'web9', 'db'], 'expressions are left to the agent')
   assert.equal(withFilter('/v1/a?stale', '"v2" in Tags'), '/v1/a?stale&filter=%22v2%22%20in%20Tags')
   assert.equal(withFilter('/v1/a', 'web is:critical'), '/v1/a')
-})
-
-test('the timeline records differences between responses', () => {
-  const changes = checkChanges([check('a', 'warning'), check('b', 'critical')], [check('a', 'critical')], 5)
-  assert.deepEqual(changes.map(h => h.text), ['Node a: C is critical', 'Node b: C is passing again or was removed'])
-  assert.deepEqual(leaderChanges('s1', 's1', 5), [])
-  /** @type {any[]} */
-  const timeline = []
-  addEntries(timeline, leaderChanges('s1', '', 5))
-  addEntries(timeline, leaderChanges('s1', '', 6))
-  assert.deepEqual(timeline.map(h => [h.text, h.times]), [['There is no leader', 2]])
 })
 
 test('entries stored by a majority are committed', () => {

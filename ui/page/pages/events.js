@@ -1,4 +1,4 @@
-// The Events page: changes since the page was opened, and user events.
+// The Events page: lists and fires user events.
 
 import {html, nothing} from '../vendor/lit-html.js'
 import {put} from '../api.js'
@@ -6,15 +6,13 @@ import {curl, operands, praetor} from '../copy.js'
 import {selectedDC} from '../datacenter.js'
 import {showCommands} from '../dialog.js'
 import {heading} from '../heading.js'
-import {ago, withResponse, empty, icon, toast} from '../components.js'
-import {isRemoteDC, timeline} from '../clusterstate.js'
+import {withResponse, icon, toast} from '../components.js'
+import {isRemoteDC} from '../clusterstate.js'
 import {bytesOf, hexDump, textOf} from '../value.js'
-import {duration} from '../format.js'
 
 /** @typedef {{ID: string, Name: string, Payload: string | null, NodeFilter: string, ServiceFilter: string, TagFilter: string, LTime: number}} UserEvent */
 
 const eventsPath = '/v1/event/list'
-const icons = {good: 'passing', warn: 'warning', bad: 'critical', info: 'leader'}
 
 /** @type {import('../app.js').Page} */
 export const events = {
@@ -22,8 +20,6 @@ export const events = {
   paths: () => [eventsPath],
   copy: () => [curl('event/list'), praetor('watch', '-type=event')],
   draw: () => html`${heading(events)}<div class="columns">
-    <section><h2>Since this page was opened</h2><ul class="lines timeline">${timeline.map(h => html`<li>${icon(icons[h.kind])}<a href=${h.href}>${h.text}</a>${h.times > 1 ? html`<span class="number">${h.times} times</span>` : nothing}<span class="fill"></span>${ago(h.time, duration)}</li>`)}
-      </ul>${timeline.length ? nothing : empty('Nothing yet', 'Check status changes and leader changes appear here. The agent does not store this history.')}</section>
     <section><h2>User events</h2>${isRemoteDC() ? html`<p class="notice">This list shows events in the agent's own datacenter. Events that you fire here are sent to ${selectedDC}.</p>` : nothing}${withResponse(eventsPath, 'None', (/** @type {UserEvent[]} */ list) => html`<ul class="lines">${[...list].reverse().map(event => html`<li>${icon('events')}<b>${event.Name}</b>
         <span class="mono payload">${payload(event)}</span><span class="fill"></span><span class="dim">${[event.NodeFilter, event.ServiceFilter, event.TagFilter].filter(Boolean).join(' ')}</span></li>`)}</ul>
         ${list.length ? nothing : html`<p class="dim">This agent has no recent events.</p>`}`)}

@@ -8,6 +8,7 @@ import {drafts} from '../drafts.js'
 import {editor, entryPath, newKeyForm, planButtons} from '../editor.js'
 import {folders, foldersFirst, listingPath, parent, tree} from '../folder.js'
 import {heading} from '../heading.js'
+import {keyHistory, keyHistoryPaths} from '../keyhistory.js'
 import {emptyList, rows, memoize, filter, sideBySide} from '../list.js'
 import {withResponse, empty, icon} from '../components.js'
 import {mayBeFiltered} from '../clusterstate.js'
@@ -19,7 +20,7 @@ import {count} from '../format.js'
 const allKeysPath = '/v1/kv/?keys&stale'
 
 /** The maximum number of folders to watch. An agent accepts 32 paths per connection. */
-const maxWatched = 24
+const maxWatched = 20
 
 /** Returns the folders to watch for a key. For a very deep key, these are the root and the deepest
  * folders.
@@ -29,7 +30,7 @@ const watchedFolders = key => { const all = folders(key); return all.length > ma
 /** @type {import('../app.js').Page} */
 export const kv = {
   name: 'kv', title: 'Key/Value', shortcut: 'k', permissions: 'key:read on the key',
-  paths: route => [...(route.query.q ? [allKeysPath, ...(isKey(route.id) ? [] : [listingPath(route.id)])] : watchedFolders(route.id).map(listingPath)), ...(route.id ? [entryPath(route.id)] : [])],
+  paths: route => [...(route.query.q ? [allKeysPath, ...(isKey(route.id) ? [] : [listingPath(route.id)])] : watchedFolders(route.id).map(listingPath)), ...(route.id ? [entryPath(route.id), ...keyHistoryPaths(route.id)] : [])],
   copy: route => (isKey(route.id) ? [curl(kvPath(route.id) + '?raw'), praetor('kv get', ...keyOperands(route.id))] : [curl(kvPath(route.id) + '?recurse'), praetor('kv get', '-recurse', ...keyOperands(route.id))]),
   draw: route => sideBySide(html`
     ${heading(kv, undefined, html`<a class="button" href=${link('kv', parent(route.id + (route.id.endsWith('/') ? 'x' : '')), {new: '1'})}>New key</a>`)}
@@ -42,8 +43,8 @@ const isKey = id => id !== '' && !id.endsWith('/')
 /** @param {Route} route */
 function detail(route) {
   if (route.query.new) return newKeyForm(route.id)
-  if (isKey(route.id)) return html`<header>${breadcrumbs(route.id)}</header>${editor(route.id)}`
-  return route.id ? folder(route.id) : nothing
+  if (isKey(route.id)) return html`<header>${breadcrumbs(route.id)}</header>${editor(route.id)}${keyHistory(route.id)}`
+  return route.id ? html`<header>${breadcrumbs(route.id)}</header>${folder(route.id)}${keyHistory(route.id)}` : nothing
 }
 
 /** Renders breadcrumbs that link to each folder of a key.
@@ -61,8 +62,7 @@ const unsavedTag = key => (drafts.has(key) ? html`<span class="tag role">unsaved
 function folder(key) {
   return withResponse(listingPath(key), 'No such folder', (/** @type {string[]} */ listing) => {
     const names = memoize(listing, key, () => foldersFirst(listing.filter(name => name !== key)))
-    return html`<header>${breadcrumbs(key)}</header>
-      <p class="actions"><a class="button" href=${link('kv', key, {new: '1'})}>New key here</a>${planButtons(key)}</p>
+    return html`<p class="actions"><a class="button" href=${link('kv', key, {new: '1'})}>New key here</a>${planButtons(key)}</p>
       <p class="dim">${count(names.length, 'entry', 'entries')} in this folder.${names.length > maxListed ? html` These are the first ${maxListed}; <a href=${link('kv', '', {q: key})}>search all of them</a>.` : nothing}</p>
       <ul class="lines entries" aria-label="Entries">${names.slice(0, maxListed).map(name => html`<li><a class="branch" href=${link('kv', name)}>${icon(isKey(name) ? 'key' : 'folder')}<span>${name.slice(key.length)}</span>${unsavedTag(name)}</a></li>`)}</ul>
       ${app.body(entryPath(key))?.[0].Value || drafts.has(key) ? html`<h3>Value of the folder's own key</h3>${editor(key)}` : nothing}`

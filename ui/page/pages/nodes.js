@@ -11,6 +11,7 @@ import {confirm} from '../dialog.js'
 import {roundTrip} from '../distance.js'
 import {withFilter, pairs, search} from '../filter.js'
 import {stateOf, worst, failingFirst, serfCheckID} from '../health.js'
+import {failureNotice, healthHistory, healthHistoryPaths} from '../healthhistory.js'
 import {heading} from '../heading.js'
 import {emptyList, rows, memoize, filter, sideBySide} from '../list.js'
 import {withResponse, copyable, empty, properties, icon, statusIcon, tagList, toast} from '../components.js'
@@ -34,12 +35,12 @@ const pathsFor = (/** @type {string} */ node) => ({
 /** @type {import('../app.js').Page} */
 export const nodes = {
   name: 'nodes', title: 'Nodes', shortcut: 'n', permissions: 'node:read on the node, and service:read on its services',
-  paths: route => (route.id ? [listPath(route), coordinatesPath, ...Object.values(pathsFor(route.id))] : [listPath(route)]),
+  paths: route => (route.id ? [listPath(route), coordinatesPath, ...Object.values(pathsFor(route.id)), ...healthHistoryPaths('node', route.id)] : [listPath(route)]),
   copy: route => (route.id ? [curl(`catalog/node-services/${encode(route.id)}`), praetor('catalog services', `-node=${route.id}`)] : [curl(withFilter('catalog/nodes', route.query.q)), praetor('catalog nodes', '-detailed')]),
   draw: route => sideBySide(html`
     ${heading(nodes, app.body(listPath(route))?.length)}${filter('Filter by name, address, metadata, or is:critical')}
     ${withResponse(listPath(route), 'No nodes', body => list(body, route))}`,
-  route.id ? withResponse(pathsFor(route.id).services, 'No such node', body => node(route.id, body)) : nothing),
+  route.id ? html`${withResponse(pathsFor(route.id).services, 'No such node', body => node(route.id, body))}${healthHistory('node', route.id)}` : nothing),
 }
 
 /** Returns the Raft status of the server with this node ID, or "". Servers are identified by ID because
@@ -70,7 +71,7 @@ function node(name, body) {
   const sessions = app.body(paths.sessions) ?? []
   return html`<header>${statusIcon(worst(nodeChecks))}<h2>${name}</h2>${copyable(body.Node.Address, 'address')}<span class="fill"></span>
       ${alive || (isDown && isRemoteDC()) ? nothing : html`<button @click=${() => confirmRemove(name, isDown)}>Remove…</button>`}</header>
-    <h3>Services</h3>
+    ${failureNotice('node', name)}<h3>Services</h3>
     <ul class="lines">${failingFirst(body.Services, s => worst(nodeChecks.filter(c => c.ServiceID === s.ID)), s => s.Service).map(s => html`<li>${statusIcon(worst(nodeChecks.filter(c => c.ServiceID === s.ID)))}
       <a href=${link('services', s.Service)}>${s.Service}</a>${copyable(hostPort(s.Address || body.Node.Address, s.Port), 'address')}${tagList(s.Tags)}</li>`)}
       ${body.Services.length ? nothing : html`<li class="dim">None</li>`}</ul>

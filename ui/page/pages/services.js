@@ -10,6 +10,7 @@ import {withResponse, copyable, properties, icon, statusIcon, tagList} from '../
 import {heading} from '../heading.js'
 import {curl, praetor} from '../copy.js'
 import {checkList} from '../checks.js'
+import {failingSince, failureNotice, healthHistory, healthHistoryPaths} from '../healthhistory.js'
 import {deregister} from '../deregister.js'
 import {count, hostPort} from '../format.js'
 
@@ -29,13 +30,13 @@ const maxInstances = 200
 /** @type {import('../app.js').Page} */
 export const services = {
   name: 'services', title: 'Services', shortcut: 's', permissions: 'service:read on the service and node:read on its node',
-  paths: route => (route.id ? [listPath(route), instancesPath(route)] : [listPath(route)]),
+  paths: route => (route.id ? [listPath(route), instancesPath(route), ...healthHistoryPaths('service', route.id)] : [listPath(route)]),
   copy: route => (route.id ? [curl(withFilter(`health/service/${encode(route.id)}`, route.query.i)), praetor('watch', '-type=service', `-service=${route.id}`)]
     : [curl(withFilter('internal/ui/services', route.query.q)), praetor('catalog services', '-tags')]),
   draw: route => sideBySide(html`
     ${heading(services, app.body(listPath(route))?.length)}${filter('Filter by name, tag, node, or is:critical')}
     ${withResponse(listPath(route), 'No services', body => list(body, route))}`,
-  route.id ? withResponse(instancesPath(route), 'No such service', body => service(route.id, body, route)) : nothing),
+  route.id ? html`${withResponse(instancesPath(route), 'No such service', body => service(route.id, body, route))}${healthHistory('service', route.id)}` : nothing),
 }
 
 /** @param {Summary[]} body @param {Route} route */
@@ -66,6 +67,7 @@ function service(name, body, route) {
   const failed = body.filter(i => state(i) === 'critical').length
   return html`
     <header>${body.length ? statusIcon(worst(body.flatMap(i => i.Checks))) : nothing}<h2>${name}</h2><p>${count(body.length, 'instance')}${failed ? html`, <strong>${failed} critical</strong>` : nothing}</p></header>
+    ${failureNotice('service', name)}
     ${tagList([...new Set(body.flatMap(i => i.Service.Tags))].sort(), tag => link('services', name, {...route.query, i: tag}))}
     ${body.length > 5 || route.query.i ? filter('Filter instances by node, address, tag, metadata', 'i') : nothing}
     ${found.length ? nothing : emptyList(instancesPath(route), 'instances', route.query.i, 'No service with this name is registered.')}
@@ -90,7 +92,7 @@ function instance(i, onlyCritical) {
   return html`<section class="instance ${state}"><div class="line" @click=${onRowClick}>
       <button class="quiet" aria-expanded=${open} aria-label="Checks of ${i.Service.ID} on ${i.Node.Node}: ${state}" @click=${toggle}>${icon(state)}</button>
       <a href=${link('nodes', i.Node.Node)}>${i.Node.Node}</a>${copyable(address(i), 'address')}${tagList(i.Service.Tags)}
-      <span class="output">${check && state !== 'passing' ? html`<b>${check.Name}</b> ${check.Output}` : count(i.Checks.length, 'check') + ' passing'}</span></div>
+      <span class="output">${check && state !== 'passing' ? html`<b>${check.Name}</b> ${failingSince(check)} ${check.Output}` : count(i.Checks.length, 'check') + ' passing'}</span></div>
     ${open ? html`${checkList(i.Checks)}${properties([['Instance', i.Service.ID], ['Weight', `${i.Service.Weights.Passing}, ${i.Service.Weights.Warning} with warnings`], ...Object.entries(i.Service.Meta)])}
       ${i.Service.Service === 'consul' ? nothing : html`<p class="actions"><button class="danger" @click=${() => deregister(i)}>Deregister…</button></p>`}` : nothing}
   </section>`
