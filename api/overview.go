@@ -28,6 +28,10 @@ type ServiceOverview struct {
 	// status. Consul does not have these fields.
 	InstancesWarning  int
 	InstancesCritical int
+
+	// MetaPairs lists the metadata of all instances as "key=value", for searching.
+	// Consul does not have this field.
+	MetaPairs []string `json:",omitempty"`
 }
 
 // NodeOverview summarizes a node for a list view.
@@ -79,6 +83,9 @@ func (a *API) serviceOverview(c *call) (any, error) {
 			s.InstanceCount++
 			s.Tags = append(s.Tags, i.Service.Tags...)
 			s.Nodes = append(s.Nodes, i.Node.Node)
+			for key, value := range i.Service.Meta {
+				s.MetaPairs = append(s.MetaPairs, key+"="+value)
+			}
 			prevWarning, prevCritical := s.ChecksWarning, s.ChecksCritical
 			for _, check := range i.Checks {
 				countCheck(check, &s.ChecksPassing, &s.ChecksWarning, &s.ChecksCritical)
@@ -94,6 +101,8 @@ func (a *API) serviceOverview(c *call) (any, error) {
 			s := *byName[name]
 			slices.Sort(s.Tags)
 			slices.Sort(s.Nodes)
+			slices.Sort(s.MetaPairs)
+			s.MetaPairs = slices.Compact(s.MetaPairs)
 			s.Tags, s.Nodes = orEmpty(slices.Compact(s.Tags)), slices.Compact(s.Nodes)
 			return s
 		}), index
@@ -132,8 +141,8 @@ func (a *API) nodeOverview(c *call) (any, error) {
 	})
 }
 
-// failingFilter is the filter with which every page of the web UI watches
-// /v1/health/state/any. The UI uses that route because older datacenters also have it.
+// failingFilter is the filter with which the web UI of earlier releases watches
+// /v1/health/state/any from every page.
 const failingFilter = `Status != "passing"`
 
 // failingChecks returns the checks that match failingFilter, without visiting or

@@ -13,6 +13,7 @@ const icons = {
   passing: svg`<circle cx="8" cy="8" r="7" class="fill"/><path d="M4.8 8.3l2.2 2.2 4.3-4.7" class="ink"/>`,
   warning: svg`<path d="M8 1.2l7 12.9H1z" class="fill"/><path d="M8 6v3.6M8 11.6v.4" class="ink"/>`,
   critical: svg`<path d="M5.1 1h5.8L15 5.1v5.8L10.9 15H5.1L1 10.9V5.1z" class="fill"/><path d="M5.6 5.6l4.8 4.8M10.4 5.6l-4.8 4.8" class="ink"/>`,
+  maintenance: svg`<circle cx="8" cy="8" r="7" class="fill"/><path d="M6.2 5.4v5.2M9.8 5.4v5.2" class="ink"/>`,
   services: svg`<path d="M8 1.5l5.8 3.2v6.6L8 14.5l-5.8-3.2V4.7zM2.4 4.8L8 8l5.6-3.2M8 8v6.3"/>`,
   nodes: svg`<rect x="1.5" y="2.5" width="13" height="4.5" rx="1"/><rect x="1.5" y="9" width="13" height="4.5" rx="1"/><path d="M4 4.75h.1M4 11.25h.1"/>`,
   kv: svg`<circle cx="5" cy="11" r="3"/><path d="M7.2 8.8L14 2M11 5l2.2 2.2"/>`,
@@ -104,6 +105,14 @@ export function withResponse(path, notFoundTitle, draw) {
   if (response.status === 400) return empty('Invalid request', html`<span class="error-detail">${response.error}</span>`)
   return response.error ? empty('The request failed', response.error) : empty(notFoundTitle)
 }
+
+/** Renders the servers as the agent's diagnosis describes them. None is green without a leader, because
+ * gossip takes a while to notice a failure.
+ * @param {import('./summary.js').Quorum} quorum */
+export const serverList = ({OK, Servers}) => html`<ul class="lines" aria-label="Servers">${Servers.map(({Name, State, Voter}) => {
+  const reachable = ['leader', 'follower', 'alive'].includes(State)
+  return html`<li>${statusIcon(!reachable ? 'critical' : OK ? 'passing' : 'warning')}<b>${Name}</b>${Voter ? nothing : html`<span class="dim">non-voter</span>`}<span class="fill"></span>${reachable && !OK ? 'alive according to gossip' : State}</li>`
+})}</ul>`
 
 /** Renders a list of names and values, omitting empty values.
  * @param {[string, unknown][]} rows */

@@ -45,8 +45,8 @@ export async function openPlanDialog(action, key) {
       ${action === 'delete' ? html`<p class="mono">${key}</p>` : html`<label>New name<input autofocus required .value=${to} ?readonly=${busy || done.size > 0} spellcheck="false" autocomplete="off"
         @input=${(/** @type {Event} */ e) => { to = /** @type {HTMLInputElement} */ (e.target).value; failure = ''; redraw() }}></label>`}
       ${entries ? planView(allSteps, batches.length) : html`<p class="dim">Loading keys…</p>`}
-      ${!problem && batches.length === 1 && batches[0].body.length < 4000 ? commands([curl('txn', {method: 'PUT', body: batches[0].body}), ...(action === 'delete' ? [deleteCommand(entries ?? [])] : [])]) : nothing}
       ${failure ? html`<p class="notice bad" role="alert">${failure}</p>` : nothing}${problem && !untouched ? html`<p class="notice warn" role="alert">${problem}</p>` : nothing}
+      ${!problem && batches.length === 1 && batches[0].body.length < 4000 ? commands([curl('txn', {method: 'PUT', body: batches[0].body}), ...(action === 'delete' ? [deleteCommand(entries ?? [])] : [])]) : nothing}
       ${busy ? html`<progress aria-label="Progress" max=${done.size + allSteps.length} value=${done.size}></progress>` : nothing}
       <footer><button type="button" ?disabled=${busy} @click=${close}>${done.size ? 'Close' : 'Cancel'}</button>
         <button class=${action === 'delete' ? 'danger' : 'main'} ?disabled=${busy || !!problem || !allSteps.length}>${titles[action]} ${count(allSteps.length, 'key')}</button></footer></form>`

@@ -6,7 +6,7 @@ import {anonymousID, nameOf, isUnknownToken} from './acl.js'
 import {link} from './route.js'
 import {datacenterURL, isUnreachable} from './datacenter.js'
 import {pages, pageOf} from './pages.js'
-import {datacentersPath, currentDC, clusterSummary, failingPath, isLeaderless, mayBeFiltered, tokenPath, serversPath} from './clusterstate.js'
+import {datacentersPath, currentDC, clusterSummary, diagnosis, isLeaderless, mayBeFiltered, tokenPath, serversPath} from './clusterstate.js'
 import {empty, isForbidden, icon, withReloadButton, accessAdvice, versionAdvice, toasts} from './components.js'
 import {duration} from './format.js'
 import {openPalette} from './palette.js'
@@ -53,9 +53,9 @@ function hiddenResultsNotice(page) {
 /** Renders the failure count next to a menu item.
  * @param {string} name */
 function badge(name) {
-  const checks = /** @type {import('./health.js').Check[]} */ (app.body(failingPath) ?? []).filter(check => check.Status === 'critical')
-  const n = name === 'services' ? new Set(checks.filter(c => c.ServiceName).map(c => c.ServiceName)).size
-    : name === 'nodes' ? new Set(checks.filter(c => !c.ServiceName).map(c => c.Node)).size
+  const {Services = [], FailedNodes = [], UnhealthyNodes = []} = diagnosis() ?? {}
+  const n = name === 'services' ? Services.filter(service => service.Critical).length
+    : name === 'nodes' ? FailedNodes.length + UnhealthyNodes.filter(node => node.Status === 'critical').length
       : name === 'cluster' && isLeaderless() ? 1 : 0
   return n ? html`<span class="badge" title="failing">${n}</span>` : nothing
 }
@@ -79,7 +79,7 @@ function banner() {
       <button @click=${signIn}>Sign in…</button>${secret ? html`<button @click=${() => useToken('')}>Sign out</button>` : nothing}</span></p>`
   }
   const summary = clusterSummary()
-  const level = summary?.level === 'good' && !app.body(serversPath) ? undefined : summary?.level // no green status if the servers are hidden
+  const level = summary?.level
   const icons = {good: 'passing', warn: 'warning', bad: 'critical'}
   const reloadButton = app.live.hasNewVersion ? html`<button @click=${() => location.reload()}>Reload to get the new version</button>` : nothing
   return html`<p class="banner ${level ?? ''}">${level ? icon(icons[level]) : nothing}

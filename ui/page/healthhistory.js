@@ -4,7 +4,7 @@
 import {html, nothing} from './vendor/lit-html.js'
 import {app} from './app.js'
 import {encode, link} from './route.js'
-import {failingPath} from './clusterstate.js'
+import {diagnosis} from './clusterstate.js'
 import {icon} from './components.js'
 import {failingFirst, worst} from './health.js'
 import {changesBefore, checkLanes, completeSince, describeChange, describeEvent, instanceLanes, lastTransition, replay, segments, subjectOf, timeOf} from './history.js'
@@ -31,7 +31,7 @@ const currentPath = (kind, name) => `/v1/health/${kind}/${encode(name)}?stale`
 /** Returns the paths that failureNotice and healthHistory need. Key versions include their values, so
  * they are requested only while a check is failing.
  * @param {Kind} kind @param {string} name */
-export const healthHistoryPaths = (kind, name) => [historyPath(kind, name), currentPath(kind, name), ...(app.body(failingPath)?.length ? [keyHistoryPath('')] : [])]
+export const healthHistoryPaths = (kind, name) => [historyPath(kind, name), currentPath(kind, name), ...((diagnosis()?.Level ?? 'ok') !== 'ok' ? [keyHistoryPath('')] : [])]
 
 /** Returns the checks and instances that exist now.
  * @param {Kind} kind @param {string} name @returns {{checks: Check[], instances: import('./history.js').Current[]}} */

@@ -1,82 +1,83 @@
-// The status summary at the top of every page, with links to anything that needs attention.
+// The status summary at the top of every page, with links to anything that needs attention. It puts
+// the agent's diagnosis (GET /v1/agent/status, which "praetor status" also prints) into words.
 
-import {serfCheckID} from './health.js'
-import {count, joinNames} from './format.js'
+import {count, duration, joinNames} from './format.js'
 import {link} from './route.js'
 
-/** @typedef {import('./health.js').Check} Check */
 /** @typedef {{ID: string, Name: string, Status: string, Healthy: boolean, NodeType: string, NodeStatus: string, Address: string,
- *   Version: string, LastContact: string, LastTerm: number, LastIndex: number, StableSince: string}} Server */
-/** @typedef {{Healthy: boolean, FailureTolerance: number, Leader: string, Servers: Record<string, Server>}} Autopilot */
+ *   Version: string, LastContact: string, LastTerm: number, LastIndex: number, StableSince: string}} Server as autopilot reports it */
+/** @typedef {{Name: string, State: string, Voter: boolean}} QuorumServer */
+/** @typedef {{OK: boolean, Leader: string, Voters: number, Reachable: number, Needed: number, Summary: string, Advice?: string, Servers: QuorumServer[]}} Quorum */
+/** @typedef {{Node: string, Status: string}} Failure */
+/** @typedef {{Name: string, Status: string, Warning: number, Critical: number, Maintenance: number, Total: number, Node: string, Since?: string}} ServiceStatus */
+/** @typedef {{Level: 'ok' | 'warning' | 'critical', Time: string, Quorum: Quorum, FailedNodes: Failure[], UnhealthyNodes: Failure[],
+ *   Services: ServiceStatus[], NoCatalog: boolean, Filtered: boolean}} Status the services are sorted worst first */
 /** @typedef {{text: string, href?: string}} Part */
-/** @typedef {{level: 'good' | 'warn' | 'bad', parts: Part[]}} Summary */
-/** @typedef {object} SummaryInput
- * @property {Autopilot} [autopilot]
- * @property {boolean} leaderless
- * @property {Check[]} [failing] all non-passing checks
- * @property {Map<string, string[]>} [affected] the services of failed nodes
- * @property {boolean} [serversHidden] the token cannot read the servers
- * @property {boolean} [partial] ACLs may have hidden some checks
- * @property {number} [services] the number of services */
+/** @typedef {{level: 'good' | 'warn' | 'bad' | '', parts: Part[]}} Summary */
 
-const levels = /** @type {const} */ (['good', 'warn', 'bad'])
+const levels = /** @type {const} */ ({ok: 'good', warning: 'warn', critical: 'bad'})
 
-/** @type {Summary} */
-const hiddenServers = {level: 'good', parts: [{text: 'To see the servers you need '}, {text: 'operator:read', href: link('access', '', {resource: 'operator'})}, {text: '.'}]}
-
-/** @param {SummaryInput} input @returns {Summary | null} null until data has arrived */
-export function summarize({autopilot, leaderless, failing = [], affected = new Map(), services = 0, serversHidden, partial}) {
-  if (leaderless) {
-    return {level: 'bad', parts: [{text: 'There is no leader', href: link('cluster')},
-      {text: ': writes will fail, and the data shown may be stale. The servers will elect a leader once a majority can reach each other.'}]}
+/** @param {Status} status @param {number} services the number of services, or 0 if it is unknown @returns {Summary} */
+export function summarize(status, services) {
+  const {Quorum: quorum} = status
+  if (!quorum.OK) {
+    return {level: 'bad', parts: [{text: 'There is no leader', href: link('cluster')}, {text: `: ${quorum.Summary.replace(/^no leader, but /, '')}. Writes will fail, and the data shown may be stale.`}]}
   }
-  if (!autopilot && !serversHidden) return null
-  const sentences = [autopilot ? describeServers(autopilot) : hiddenServers, ...describeNodes(failing, affected), ...describeChecks(failing)]
-  if (sentences.length === 1) sentences.push({level: 'good', parts: [{text: partial || serversHidden ? 'No failing checks are visible to your token.' : services > 1 ? `All ${count(services, 'service')} are healthy.` : 'No checks are failing.'}]})
-  return {
-    level: levels[Math.max(...sentences.map(s => levels.indexOf(s.level)))],
-    parts: sentences.flatMap((s, i) => (i ? [{text: ' '}, ...s.parts] : s.parts)),
-  }
+  const problems = [...describeServices(status), ...describeNodes(status)]
+  const health = status.NoCatalog ? 'The health of services is unknown.' : status.Filtered ? 'No failing checks are visible to your token.'
+    : services > 1 ? `All ${count(services, 'service')} are healthy.` : 'No checks are failing.'
+  const sentences = [describeQuorum(quorum), ...(problems.length ? problems : [[{text: health}]])]
+  return {level: status.Level === 'ok' && status.Filtered ? '' : levels[status.Level], parts: sentences.flatMap((parts, i) => (i ? [{text: ' '}, ...parts] : parts))}
 }
+
+/** The summary for a datacenter that returns no diagnosis, such as one that runs an older release.
+ * @param {boolean} leaderless @returns {Summary} */
+export const withoutDiagnosis = leaderless => (leaderless ? {level: 'bad', parts: [{text: 'There is no leader', href: link('cluster')}, {text: '. Writes will fail, and the data shown may be stale.'}]}
+  : {level: '', parts: [{text: 'The servers returned no status summary; they may run an older release. See '}, {text: 'failing services', href: link('services', '', {q: 'is:failing'})}, {text: '.'}]})
 
 /** Example: "3 servers, leader s2, can tolerate 1 failure."
- * @param {Autopilot} autopilot @returns {Summary} */
-function describeServers({Servers, Leader, FailureTolerance: tolerated}) {
-  const servers = Object.values(Servers)
-  const leader = Servers[Leader]?.Name ?? 'unknown'
-  const unhealthy = servers.filter(server => !server.Healthy).map(server => server.Name || server.Address)
-  if (servers.length === 1) return {level: 'good', parts: [{text: 'One server', href: link('cluster')}, {text: `, ${leader}, is the leader.`}]}
-  const head = {text: `${servers.length} servers`, href: link('cluster')}
-  const tolerance = tolerated ? `can tolerate ${count(tolerated, unhealthy.length ? 'more failure' : 'failure')}` : `cannot tolerate ${unhealthy.length ? 'another' : 'a'} failure`
-  if (unhealthy.length === 0) return {level: 'good', parts: [head, {text: `, leader ${leader}, ${tolerance}.`}]}
-  return {level: tolerated ? 'warn' : 'bad', parts: [head,
-    {text: `, leader ${leader}, but ${joinNames(unhealthy)} ${unhealthy.length === 1 ? 'is' : 'are'} unhealthy: ${tolerance}.`}]}
+ * @param {Quorum} quorum @returns {Part[]} */
+function describeQuorum({Leader, Voters, Reachable, Needed, Summary}) {
+  const href = link('cluster'), spare = Reachable - Needed
+  if (Reachable < Voters) return [{text: Summary, href}, {text: `. The leader is ${Leader}.`}]
+  if (Voters === 1) return [{text: 'One server', href}, {text: `, ${Leader}, is the leader.`}]
+  return [{text: `${Voters} servers`, href}, {text: `, leader ${Leader}, ${spare ? `can tolerate ${count(spare, 'failure')}` : 'cannot tolerate a failure'}.`}]
 }
 
-/** Example: "Node web7 is down, affecting instances of api and web."
- * @param {Check[]} failing @param {Map<string, string[]>} affected @returns {Summary[]} */
-function describeNodes(failing, affected) {
-  const down = failing.filter(check => check.CheckID === serfCheckID && check.Status === 'critical').map(check => check.Node)
-  if (down.length === 0) return []
-  const names = [...new Set(down.flatMap(node => affected.get(node) ?? []))].filter(name => name !== 'consul').sort()
-  const subject = down.length === 1 ? {text: `Node ${down[0]}`, href: link('nodes', down[0])} : {text: count(down.length, 'node'), href: link('nodes', '', {q: 'is:critical'})}
-  const impact = names.length && down.length <= affected.size ? `, affecting instances of ${joinNames(names)}` : ''
-  return [{level: 'bad', parts: [subject, {text: ` ${down.length === 1 ? 'is' : 'are'} down${impact}.`}]}]
+/** Returns a sentence about a group of services or nodes, or none if the group is empty.
+ * @param {'services' | 'nodes'} page @param {string[]} names @param {string} singular @param {string} plural @param {string} [details] shown if there is one name @returns {Part[][]} */
+function sentence(page, names, singular, plural, details = '') {
+  if (names.length === 0) return []
+  const one = names.length === 1
+  const noun = page === 'nodes' ? (one ? 'Node ' : 'Nodes ') : ''
+  return [[{text: noun + joinNames(names), href: one ? link(page, names[0]) : link(page, '', {q: 'is:failing'})}, {text: ` ${one ? singular + details : plural}.`}]]
 }
 
-/** Example: "web is failing on web1." Checks on failed nodes are omitted.
- * @param {Check[]} failing @returns {Summary[]} */
-function describeChecks(failing) {
-  const down = new Set(failing.filter(check => check.CheckID === serfCheckID && check.Status === 'critical').map(check => check.Node))
-  const onLiveNodes = failing.filter(check => !down.has(check.Node))
-  const critical = onLiveNodes.filter(check => check.Status === 'critical')
-  const reported = critical.length ? critical : onLiveNodes
-  if (reported.length === 0) return []
-  const names = [...new Set(reported.map(check => check.ServiceName || check.Node))]
-  const verb = critical.length ? (names.length === 1 ? 'is failing' : 'are failing') : names.length === 1 ? 'has warnings' : 'have warnings'
-  const [first] = reported
-  const subject = names.length > 1 ? {text: joinNames(names), href: link('services', '', {q: 'is:failing'})}
-    : first.ServiceName ? {text: first.ServiceName, href: link('services', first.ServiceName)} : {text: `Node ${first.Node}`, href: link('nodes', first.Node)}
-  const nodes = [...new Set(reported.map(check => check.Node))]
-  return [{level: critical.length ? 'bad' : 'warn', parts: [subject, {text: ` ${verb}${first.ServiceName ? ` on ${joinNames(nodes, 2)}` : ''}.`}]}]
+/** Example: "search has no working instance (12 min). web is failing on web1."
+ * @param {Status} status */
+function describeServices({Services, Time}) {
+  const group = (/** @type {(s: ServiceStatus) => boolean} */ matches, /** @type {string} */ singular, /** @type {string} */ plural) => {
+    const list = Services.filter(matches), [first] = list
+    const n = first && (first.Critical || first.Warning || first.Maintenance)
+    const where = !first || first.Status === 'critical' ? '' : ` on ${n === 1 ? first.Node : `${n} of ${first.Total} instances`}`
+    const age = first?.Since ? ` (${duration(Date.parse(Time) - Date.parse(first.Since))})` : ''
+    return sentence('services', list.map(s => s.Name), singular, plural, where + age)
+  }
+  return [
+    ...group(s => s.Status === 'critical', 'has no working instance', 'have no working instance'),
+    ...group(s => s.Status === 'warning' && s.Critical > 0, 'is failing', 'have failing instances'),
+    ...group(s => s.Status === 'warning' && s.Critical === 0, 'has warnings', 'have warnings'),
+    ...group(s => s.Status === 'maintenance', 'is in maintenance', 'have instances in maintenance'),
+  ]
+}
+
+/** Example: "Node web7 is down."
+ * @param {Status} status */
+function describeNodes({FailedNodes, UnhealthyNodes}) {
+  const names = (/** @type {Failure[]} */ list) => list.map(failure => failure.Node)
+  return [
+    ...sentence('nodes', names(FailedNodes), 'is down', 'are down'),
+    ...sentence('nodes', names(UnhealthyNodes.filter(n => n.Status !== 'maintenance')), 'has a failing check', 'have failing checks'),
+    ...sentence('nodes', names(UnhealthyNodes.filter(n => n.Status === 'maintenance')), 'is in maintenance', 'are in maintenance'),
+  ]
 }

@@ -71,6 +71,9 @@ test('a policy, a role and a token can be created', async () => {
   await admin.press('Create')
   await admin.page.locator('dialog [role=alert]', {hasText: 'keys'}).waitFor()
   await admin.field('Rules').fill(rules)
+  await admin.page.keyboard.press('Escape')
+  await admin.page.keyboard.press('Escape')
+  await admin.expectText('You have unsaved input')
   await admin.press('Copy as')
   await admin.expectText('-name=web-read')
   await admin.submit('Create')
@@ -117,7 +120,7 @@ test('with a restricted token, each page works or names the missing permission',
   const pages = {
     'services/web': ['1 instance', 'you need service:read', 'No failing checks are visible to your token'], 'nodes/web1': ['HTTP health', 'you need node:read'],
     'kv/config/web/port': ['Modify index', 'you need key:read'], 'sessions': ['you need session:read'], 'cluster': [/You need operator:read/, 'Incarnation'],
-    'members': ['alive', 'you need node:read'], 'events': ['you need event:read'], 'datacenters': ['current', 'operator:read'],
+    'members': ['alive', 'you need node:read'], 'events': ['you need event:read'], 'datacenters': ['current', 'No failing checks are visible to your token'],
     'access': ['web-read', 'your sign-in'], 'access?kind=token': ['You need acl:read'], 'kv/release': ['You need key:read on release'],
   }
   for (const [address, texts] of Object.entries(pages)) {

@@ -112,19 +112,21 @@ test('the tree expands the ancestors of a key', () => {
 const check = (/** @type {string} */ Node, /** @type {any} */ Status, overrides = {}) => ({Node, Status, CheckID: 'c', Name: 'C', Output: '', ServiceID: '', ServiceName: '', ...overrides})
 const failedNode = (/** @type {string} */ node) => check(node, 'critical', {CheckID: 'serfHealth'})
 const server = (/** @type {string} */ Name, overrides = {}) => /** @type {any} */ ({ID: Name, Name, Healthy: true, Status: 'voter', NodeType: 'voter', LastIndex: 9, ...overrides})
-const threeServers = {Healthy: true, FailureTolerance: 1, Leader: 's2', Servers: {s1: server('s1'), s2: server('s2'), s3: server('s3')}}
 
-test('the summary describes servers, nodes and checks', () => {
-  const summaryText = (/** @type {any} */ input) => { const summary = summarize({autopilot: threeServers, leaderless: false, services: 41, ...input}); return `${summary?.level}: ${summary?.parts.map(part => part.text).join('')}` }
-  assert.equal(summaryText({}), 'good: 3 servers, leader s2, can tolerate 1 failure. All 41 services are healthy.')
-  assert.equal(summaryText({failing: [check('web1', 'critical', {ServiceName: 'api'})]}), 'bad: 3 servers, leader s2, can tolerate 1 failure. api is failing on web1.')
-  assert.equal(summaryText({failing: [check('web1', 'warning', {ServiceName: 'api'})]}), 'warn: 3 servers, leader s2, can tolerate 1 failure. api has warnings on web1.')
-  assert.equal(summaryText({failing: [failedNode('web7'), check('web7', 'critical', {ServiceName: 'api'})], affected: new Map([['web7', ['web', 'api']]])}),
-    'bad: 3 servers, leader s2, can tolerate 1 failure. Node web7 is down, affecting instances of api and web.')
-  assert.equal(summaryText({autopilot: {...threeServers, FailureTolerance: 0, Servers: {...threeServers.Servers, s3: server('s3', {Healthy: false})}}}),
-    'bad: 3 servers, leader s2, but s3 is unhealthy: cannot tolerate another failure. All 41 services are healthy.')
-  assert.match(summaryText({leaderless: true}), /^bad: There is no leader/)
-  assert.equal(summarize({leaderless: false}), null)
+test('the summary puts the diagnosis into words, worst first', () => {
+  const Quorum = {OK: true, Leader: 's2', Voters: 3, Reachable: 3, Needed: 2, Summary: '', Servers: []}
+  const service = (/** @type {string} */ Name, /** @type {string} */ Status, overrides = {}) => ({Name, Status, Critical: 0, Warning: 0, Maintenance: 0, Total: 3, Node: 'web1', ...overrides})
+  const summaryText = (/** @type {any} */ status) => {
+    const {level, parts} = summarize({Level: 'ok', Time: '2026-01-01T03:12:00Z', Quorum, FailedNodes: [], UnhealthyNodes: [], Services: [], ...status}, 41)
+    return `${level}: ${parts.map(part => part.text).join('').replace('3 servers, leader s2, can tolerate 1 failure.', '…')}`
+  }
+  assert.equal(summaryText({}), 'good: … All 41 services are healthy.')
+  assert.equal(summaryText({Filtered: true}), ': … No failing checks are visible to your token.')
+  assert.equal(summaryText({Level: 'critical', FailedNodes: [{Node: 'web7'}], Services: [
+    service('search', 'critical', {Critical: 3, Since: '2026-01-01T03:00:00Z'}), service('api', 'warning', {Critical: 2}), service('db', 'warning', {Warning: 1}), service('grafana', 'maintenance', {Maintenance: 1})]}),
+  'bad: … search has no working instance (12 min). api is failing on 2 of 3 instances. db has warnings on web1. grafana is in maintenance on web1. Node web7 is down.')
+  assert.match(summaryText({Level: 'warning', Quorum: {...Quorum, Reachable: 2, Summary: '2 of 3 servers reachable, 2 needed; s1 failed'}}), /^warn: 2 of 3 .* s1 failed\. The leader is s2\./)
+  assert.match(summaryText({Quorum: {...Quorum, OK: false, Summary: '1 of 3 servers reachable, 2 needed; s1 and s2 failed'}}), /^bad: There is no leader: 1 of 3 .* s1 and s2 failed\./)
 })
 
 test('failing items sort first, and names sort in natural order', () => {
@@ -132,6 +134,8 @@ test('failing items sort first, and names sort in natural order', () => {
   assert.deepEqual(failingFirst(nodes, n => n.Status, n => n.Node).map(n => n.Node), ['db', 'web9', 'web10'])
   assert.equal(worst(nodes), 'critical')
   assert.equal(worst([]), 'passing')
+  assert.equal(worst([...nodes, check('db', 'critical', {CheckID: '_service_maintenance:db'})]), 'maintenance')
+  assert.deepEqual(failingFirst(['a', 'b', 'c'], () => 'critical', name => name, ['c', 'b']), ['c', 'b', 'a'])
   assert.equal(mostRelevant([failedNode('a'), check('a', 'critical', {ServiceID: 's'})])?.ServiceID, 's')
   const found = (/** @type {string} */ text) => search(nodes, text, n => n.Node, n => n.Status).map(n => n.Node)
   assert.deepEqual(found('WEB 1'), ['web10'])

@@ -6,9 +6,9 @@ import {link} from '../route.js'
 import {curl, praetor} from '../copy.js'
 import {projectToPlane, placeLabels, rings, roundTrip} from '../distance.js'
 import {heading} from '../heading.js'
-import {withResponse, empty, icon, statusIcon} from '../components.js'
+import {withResponse, empty, icon, serverList, statusIcon} from '../components.js'
 import {commitIndex, logTails} from '../quorum.js'
-import {isLeaderless, serversPath} from '../clusterstate.js'
+import {diagnosis, serversPath} from '../clusterstate.js'
 import {milliseconds, formatRTT} from '../format.js'
 
 /** @typedef {import('../summary.js').Server} Server */
@@ -28,12 +28,25 @@ const maxLabeledNodes = 40
 export const cluster = {
   name: 'cluster', title: 'Cluster', shortcut: 'c', permissions: 'node:read on the node',
   paths: () => [gossipPath, coordinatesPath],
-  copy: () => [curl('operator/autopilot/state'), praetor('operator autopilot state'), praetor('operator raft list-peers')],
+  copy: () => [curl('agent/status'), praetor('status'), praetor('operator autopilot state'), praetor('operator raft list-peers')],
   draw: route => html`${heading(cluster)}
-    <section class="raft"><h2>Consensus</h2>${withResponse(serversPath, 'No servers', body => raft(Object.values(body.Servers)))}</section>
+    <section class="raft"><h2>Consensus</h2>${consensus()}</section>
     <section class="gossip"><h2>Gossip</h2><div><div class="map">${withResponse(coordinatesPath, 'No coordinates yet', nodes => map(nodes, app.body(gossipPath) ?? [], route.query.from ?? ''))}</div>
       <div>${withResponse(gossipPath, 'No members', memberTable)}</div></div></section>`,
 }
+
+/** Renders the servers' logs. Only a leader knows them, so without one it renders the diagnosis instead. */
+function consensus() {
+  const quorum = diagnosis()?.Quorum, response = app.live.responses.get(serversPath)
+  const outdated = response?.body !== undefined && response.status !== 200
+  if (quorum && (!quorum.OK || outdated)) {
+    return html`${quorum.OK ? nothing : html`<p class="notice bad"><b>${capitalize(quorum.Summary)}.</b> ${quorum.Advice ? capitalize(quorum.Advice) + '.' : nothing}</p>`}${serverList(quorum)}`
+  }
+  return outdated ? empty('The servers are not responding', response.error) : withResponse(serversPath, 'No servers', body => raft(Object.values(body.Servers)))
+}
+
+/** @param {string} text */
+const capitalize = text => text.charAt(0).toUpperCase() + text.slice(1)
 
 /** @param {Server[]} list */
 function raft(list) {
@@ -41,13 +54,18 @@ function raft(list) {
   const term = Math.max(...list.map(server => server.LastTerm))
   const last = Math.max(...list.map(server => server.LastIndex))
   return html`<p class="numbers"><span><b>${term}</b> term</span><span><b>${last.toLocaleString('en')}</b> last entry</span><span><b>${commitIndex(list).toLocaleString('en')}</b> committed</span></p>
-    <div class="logs ${isLeaderless() ? 'old' : ''}" role="table" aria-label="Servers and their logs">${logTails(sorted, logTailLength).map(({server, cells, behind}) => html`<div role="row" class=${server.Healthy ? '' : 'unhealthy'}>
-      <span role="cell" class="server">${server.Status === 'leader' && !isLeaderless() ? icon('leader', 'leader') : statusIcon(server.Healthy ? 'passing' : 'critical')}<a href=${link('nodes', server.Name)}>${server.Name || server.Address}</a>
+    <div class="logs" role="table" aria-label="Servers and their logs">${logTails(sorted, logTailLength).map(({server, cells, behind}) => html`<div role="row" class=${server.Healthy ? '' : 'unhealthy'}>
+      <span role="cell" class="server">${server.Status === 'leader' ? icon('leader', 'leader') : statusIcon(server.Healthy ? 'passing' : 'critical')}<a href=${link('nodes', server.Name)}>${server.Name || server.Address}</a>
         <span class="dim">${server.Status === 'leader' ? 'leader' : server.NodeType === 'voter' ? 'voter' : 'non-voter'}</span></span>
-      <span role="cell" class="cells" aria-label="log up to ${server.LastIndex}">${cells.map(cell => html`<i class=${cell.state} title="entry ${cell.index}: ${cell.state}"></i>`)}</span>
-      <span role="cell" class="lag">${behind ? html`<em>${behind.toLocaleString('en')} behind</em>` : 'up to date'}<span class="dim">index ${server.LastIndex.toLocaleString('en')}, term ${server.LastTerm}</span><span class="dim">${lastContact(server)}</span></span></div>`)}</div>
+      <span role="cell" class="cells" aria-label=${server.LastIndex ? `log up to ${server.LastIndex}` : 'log unknown'}>${(server.LastIndex ? cells : []).map(cell => html`<i class=${cell.state} title="entry ${cell.index}: ${cell.state}"></i>`)}</span>
+      <span role="cell" class="lag">${logPosition(server, behind)}<span class="dim">${lastContact(server)}</span></span></div>`)}</div>
     <p class="legend dim"><span><i class="committed"></i> committed (stored by a majority)</span> <span><i class="uncommitted"></i> uncommitted</span> <span><i class="absent"></i> missing</span></p>`
 }
+
+/** A leader reports index 0 for a server that has not responded since the election, whatever its log holds.
+ * @param {Server} server @param {number} behind */
+const logPosition = (server, behind) => (server.LastIndex === 0 ? html`<em>log unknown</em>`
+  : html`${behind ? html`<em>${behind.toLocaleString('en')} behind</em>` : 'up to date'}<span class="dim">index ${server.LastIndex.toLocaleString('en')}, term ${server.LastTerm}</span>`)
 
 /** @param {Server} server */
 function lastContact(server) {

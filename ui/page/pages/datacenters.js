@@ -7,9 +7,8 @@ import {link} from '../route.js'
 import {curl, praetor} from '../copy.js'
 import {datacenterURL, inDatacenter, isUnreachable} from '../datacenter.js'
 import {heading} from '../heading.js'
-import {withResponse, icon, loading, statusIcon} from '../components.js'
+import {withResponse, icon, loading, serverList} from '../components.js'
 import * as clusterState from '../clusterstate.js'
-import {summarize} from '../summary.js'
 import {count} from '../format.js'
 
 /** The maximum number of datacenters to watch. An agent accepts 32 paths per connection. */
@@ -17,7 +16,7 @@ const maxWatched = 8
 
 /** Returns the API paths to watch for a datacenter.
  * @param {string} dc */
-const pathsFor = dc => ({servers: inDatacenter(clusterState.serversPath, dc), failing: inDatacenter(clusterState.failingPath, dc), usage: inDatacenter(clusterState.usagePath, dc)})
+const pathsFor = dc => ({servers: inDatacenter(clusterState.serversPath, dc), status: inDatacenter(clusterState.statusPath, dc), usage: inDatacenter(clusterState.usagePath, dc)})
 
 /** @returns {string[]} */
 const names = () => [...(app.body(clusterState.datacentersPath) ?? [])].sort()
@@ -47,12 +46,9 @@ function state(dc) {
   if (!response) return loading
   if (isUnreachable(response)) return html`<p class="notice bad"><b>Unreachable from this agent.</b> ${response.error}</p>`
   if (isUnknownToken(response.error)) return html`<p class="notice bad">This datacenter does not recognize your token.</p>`
-  const usage = app.body(paths.usage)
-  const counts = usage?.Usage?.[dc]
-  const summary = summarize({autopilot: response.body, leaderless: response.status >= 500 || !response.leader, failing: app.body(paths.failing), services: clusterState.serviceCount(usage),
-    serversHidden: response.status === 403, partial: clusterState.mayBeFiltered(paths.failing)})
+  const counts = app.body(paths.usage)?.Usage?.[dc]
+  const summary = clusterState.clusterSummary(paths), quorum = clusterState.diagnosis(paths.status)?.Quorum
   return html`${summary ? html`<p class="notice ${summary.level}">${summary.parts.map(part => (part.href ? html`<a href=${pageURL(dc, part.href)}>${part.text}</a>` : part.text))}</p>` : nothing}
     ${counts ? html`<p class="dim">${count(counts.Nodes, 'node')}, ${count(counts.Services, 'service')}, ${count(counts.ServiceInstances, 'instance')}.</p>` : nothing}
-    <ul class="lines">${/** @type {import('../summary.js').Server[]} */ (Object.values(response.body?.Servers ?? {})).map(server => html`<li>${statusIcon(server.Healthy ? 'passing' : 'critical')}
-      <b>${server.Name}</b><span class="mono dim">${server.Address}</span><span class="fill"></span>${server.Status === 'leader' ? 'leader' : ''}</li>`)}</ul>`
+    ${quorum ? serverList(quorum) : nothing}`
 }

@@ -15,7 +15,7 @@ import {failureNotice, healthHistory, healthHistoryPaths} from '../healthhistory
 import {heading} from '../heading.js'
 import {emptyList, rows, memoize, filter, sideBySide} from '../list.js'
 import {withResponse, copyable, empty, properties, icon, statusIcon, tagList, toast} from '../components.js'
-import {isRemoteDC, mayBeFiltered, serversPath} from '../clusterstate.js'
+import {diagnosis, isLeaderless, isRemoteDC, mayBeFiltered, serversPath} from '../clusterstate.js'
 import {count, formatRTT, hostPort} from '../format.js'
 
 /** @typedef {import('../app.js').Route} Route */
@@ -46,16 +46,21 @@ export const nodes = {
 /** Returns the Raft status of the server with this node ID, or "". Servers are identified by ID because
  * several may share an address.
  * @param {string} id */
-const role = id => /** @type {import('../summary.js').Server | undefined} */ (app.body(serversPath)?.Servers[id])?.Status ?? ''
+function role(id) {
+  const status = /** @type {import('../summary.js').Server | undefined} */ (app.body(serversPath)?.Servers[id])?.Status ?? ''
+  return status === 'leader' && isLeaderless() ? 'voter' : status // the response predates the outage
+}
 
 /** @param {Summary[]} body @param {Route} route */
 function list(body, route) {
   const query = route.query.q ?? ''
-  const found = memoize(body, query, () => failingFirst(search(body, query, n => [n.Node, n.Address, ...pairs(n.Meta)].join(' '), stateOf), stateOf, n => n.Node))
+  const paused = new Set(diagnosis()?.UnhealthyNodes.filter(n => n.Status === 'maintenance').map(n => n.Node))
+  const state = (/** @type {Summary} */ n) => (paused.has(n.Node) ? 'maintenance' : stateOf(n))
+  const found = memoize(body, JSON.stringify([query, ...paused]), () => failingFirst(search(body, query, n => [n.Node, n.Address, ...pairs(n.Meta)].join(' '), state), state, n => n.Node))
   if (found.length === 0) return emptyList(listPath(route), 'nodes', query)
   return rows({
-    name: 'Nodes', items: found, selected: n => n.Node === route.id, href: n => link('nodes', n.Node, {q: route.query.q ?? ''}), className: stateOf,
-    row: n => html`${statusIcon(stateOf(n))}<b>${n.Node}</b>${role(n.ID) ? html`<span class="tag role">${role(n.ID) === 'leader' ? icon('leader') : nothing}${role(n.ID) === 'leader' ? 'leader' : 'server'}</span>` : html`<span class="role"></span>`}
+    name: 'Nodes', items: found, selected: n => n.Node === route.id, href: n => link('nodes', n.Node, {q: route.query.q ?? ''}), className: state,
+    row: n => html`${statusIcon(state(n))}<b>${n.Node}</b>${role(n.ID) ? html`<span class="tag role">${role(n.ID) === 'leader' ? icon('leader') : nothing}${role(n.ID) === 'leader' ? 'leader' : 'server'}</span>` : html`<span class="role"></span>`}
       <span class="mono dim">${n.Address}</span><span class="amount">${n.InstanceCount}<span class="unit"> ${n.InstanceCount === 1 ? 'service' : 'services'}</span></span>`,
   })
 }
@@ -69,7 +74,7 @@ function node(name, body) {
   const isDown = nodeChecks.some(check => check.CheckID === serfCheckID && check.Status === 'critical')
   const alive = nodeChecks.some(check => check.CheckID === serfCheckID && check.Status === 'passing')
   const sessions = app.body(paths.sessions) ?? []
-  return html`<header>${statusIcon(worst(nodeChecks))}<h2>${name}</h2>${copyable(body.Node.Address, 'address')}<span class="fill"></span>
+  return html`<header>${statusIcon(worst(nodeChecks.filter(c => !c.ServiceID || worst([c]) !== 'maintenance')))}<h2>${name}</h2>${copyable(body.Node.Address, 'address')}<span class="fill"></span>
       ${alive || (isDown && isRemoteDC()) ? nothing : html`<button @click=${() => confirmRemove(name, isDown)}>Remove…</button>`}</header>
     ${failureNotice('node', name)}<h3>Services</h3>
     <ul class="lines">${failingFirst(body.Services, s => worst(nodeChecks.filter(c => c.ServiceID === s.ID)), s => s.Service).map(s => html`<li>${statusIcon(worst(nodeChecks.filter(c => c.ServiceID === s.ID)))}
