@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"praetor/internal/apitypes"
 	"praetor/internal/diagnosis"
 )
 
@@ -45,13 +46,13 @@ func (a *serverAgent) reportQuorum(ctx context.Context) {
 		st, outage := a.driver.core.Status(), time.Since(lastLed)
 		if st.Leader != "" || len(st.Config.Voters) == 0 { // reportWaiting covers the latter
 			if logged != "" {
-				q := diagnosis.Quorum(a.clusterView())
+				q := a.quorum()
 				a.log.Info("cluster: quorum restored: "+q.Summary, "leader", q.Leader, "after", outage.Round(time.Second))
 			}
 			lastLed, logged = time.Now(), ""
 			continue
 		}
-		q := diagnosis.Quorum(a.clusterView())
+		q := a.quorum()
 		delay := leaderlessDelay
 		if q.Reachable < q.Needed || st.BlockedReason != "" {
 			delay = quorumLostDelay
@@ -63,4 +64,10 @@ func (a *serverAgent) reportQuorum(ctx context.Context) {
 			logged = text
 		}
 	}
+}
+
+func (a *serverAgent) quorum() apitypes.Quorum {
+	// The catalog has the names of servers that gossip has not seen since the start.
+	in := diagnosis.Input{Cluster: a.clusterView(), Catalog: a.driver.View().Catalog}
+	return in.Quorum()
 }

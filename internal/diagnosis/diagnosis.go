@@ -34,7 +34,7 @@ type Input struct {
 // may not read all nodes, it also visits the other instances of the failing services.
 func Diagnose(in Input) apitypes.ClusterStatus {
 	s := apitypes.ClusterStatus{
-		Quorum:      in.quorum(),
+		Quorum:      in.Quorum(),
 		FailedNodes: []apitypes.Failure{}, UnhealthyNodes: []apitypes.Failure{}, Services: []apitypes.ServiceStatus{},
 		NoCatalog: in.Catalog == nil,
 		Filtered:  !in.mayReadAll(acl.Node) || !in.Caller.May(acl.Request{Resource: acl.Service, Access: acl.Read, Name: in.Service, Tree: in.Service == ""}),
@@ -96,7 +96,7 @@ func (in *Input) addNodes(s *apitypes.ClusterStatus) {
 	}
 	if !s.Quorum.OK { // only a leader records failures in the catalog
 		for _, m := range in.Members {
-			if _, known := nodes[m.Name]; m.State == swim.Dead && (!known || nodes[m.Name].Status != apitypes.InMaintenance && nodes[m.Name].CheckID != catalog.SerfHealth) {
+			if f := nodes[m.Name]; m.State == swim.Dead && f.Status != apitypes.InMaintenance && f.CheckID != catalog.SerfHealth {
 				nodes[m.Name] = apitypes.Failure{Node: m.Name, CheckID: catalog.SerfHealth, Status: catalog.Critical, Reason: nodeFailed}
 			}
 		}

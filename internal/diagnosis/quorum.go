@@ -59,11 +59,9 @@ func isReachable(state string) bool {
 	return state == stateLeader || state == stateFollower || state == stateAlive
 }
 
-// Quorum is the part of Diagnose that concerns the servers.
-func Quorum(c Cluster) apitypes.Quorum { return (&Input{Cluster: c}).quorum() }
-
-func (in *Input) quorum() apitypes.Quorum {
-	q := apitypes.Quorum{OK: in.Leader != "", Failed: []string{}, Servers: []apitypes.QuorumServer{}}
+// Quorum returns the part of the diagnosis that concerns the servers.
+func (in *Input) Quorum() apitypes.Quorum {
+	q := apitypes.Quorum{OK: in.Leader != "", Leader: string(in.Leader), Failed: []string{}, Servers: []apitypes.QuorumServer{}}
 	servers, expected := in.servers()
 	slices.SortFunc(servers, func(a, b apitypes.QuorumServer) int { return cmp.Compare(a.Name, b.Name) })
 	empty := 0

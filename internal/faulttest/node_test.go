@@ -1,9 +1,11 @@
 package faulttest
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"net/http"
 	"net/netip"
@@ -27,8 +29,9 @@ type node struct {
 	addr   netip.Addr
 	server bool
 
-	config object // the contents of its configuration file
-	drive  *drive // holds the Raft log; all other files are real
+	config object       // the contents of its configuration file
+	drive  *drive       // holds the Raft log; all other files are real
+	log    *slog.Logger // if not nil, replaces the run's logger at the next start
 
 	process    atomic.Pointer[process] // nil while the agent is down
 	startCount atomic.Int64
@@ -91,7 +94,7 @@ func (n *node) start() {
 	panicOnError(err)
 	p := &process{host: n.net.Boot(n.addr), http: n.userTransport(), done: make(chan struct{})}
 	p.agent, err = agent.Start(agent.Options{
-		Config: cfg, Version: "test", Log: n.logger(n.name), Reload: n.loadConfig,
+		Config: cfg, Version: "test", Log: cmp.Or(n.log, n.logger(n.name)), Reload: n.loadConfig,
 		Network: p.host, LogDisk: n.logDisk(), Rand: entropy.Seeded(fmt.Sprint(n.seed, n.addr, n.startCount.Add(1))),
 	})
 	if err != nil {
