@@ -7,7 +7,7 @@ import {encode, link} from './route.js'
 import {diagnosis} from './clusterstate.js'
 import {icon} from './components.js'
 import {failingFirst, worst} from './health.js'
-import {changesBefore, checkLanes, completeSince, describeChange, describeEvent, instanceLanes, lastTransition, replay, segments, subjectOf, timeOf} from './history.js'
+import {changesBefore, checkLanes, checkState, completeSince, describeChange, describeEvent, instanceLanes, lastTransition, replay, segments, subjectOf, timeOf} from './history.js'
 import {accessor, changeLink, exactTime, keyHistoryPath, limit, localTime, olderButton, truncations, withHistory} from './historyview.js'
 import {count, duration} from './format.js'
 
@@ -58,7 +58,7 @@ export function failingSince(check) {
 /** Renders since when a service or node has been failing, and the key changes that preceded that.
  * @param {Kind} kind @param {string} name */
 export function failureNotice(kind, name) {
-  const {checks} = currentState(kind, name)
+  const checks = currentState(kind, name).checks.filter(check => worst([check]) !== 'maintenance')
   const state = worst(checks)
   const failures = checks.filter(check => state !== 'passing' && check.Status === state).flatMap(check => lastTransition(eventsOf(kind, name), check) ?? [])
   if (failures.length === 0) return nothing
@@ -83,7 +83,7 @@ export const healthHistory = (kind, name) => html`<section class="health-history
 })}</section>`
 
 /** @param {HealthEvent} event */
-export const eventIcon = ({Type, To}) => icon(Type === 'check' ? To ?? '' : Type.endsWith('-registered') ? 'added' : 'removed')
+export const eventIcon = ({Type, CheckID, To}) => icon(Type === 'check' ? checkState(CheckID, To) : Type.endsWith('-registered') ? 'added' : 'removed')
 
 /** @param {HealthEvent} event */
 const eventRow = event => html`<li class=${String(event.Index) === app.route.query.at ? 'selected' : ''}>

@@ -1,7 +1,7 @@
 // Interprets the cluster's history of health events and key versions. The agent lists both newest
 // first, and so do the functions here.
 
-import {severity} from './health.js'
+import {severity, worst} from './health.js'
 import {count} from './format.js'
 
 /** @typedef {import('./health.js').Check} Check */
@@ -91,38 +91,44 @@ export function changesBefore(failures, versions) {
 }
 
 /** The states of one check or instance over time, oldest first. The first step is at -Infinity. A state
- * is a check status, or "absent". An instance counts as passing while it is registered.
+ * is a check status, "maintenance" or "absent". An instance counts as passing while it is registered.
  * @typedef {{Node: string, ServiceID: string, CheckID: string, name: string, steps: {time: number, state: string}[]}} Series */
 /** @typedef {{Node: string, ServiceID?: string, CheckID?: string, Name?: string, Status?: string}} Current a check or an instance that exists now */
 
-/** Replays events into one series for each check and instance. Those without events have had their
- * current state all along.
+/** Returns the state of a check with a status, where "" means that the check does not exist.
+ * @param {string | undefined} CheckID @param {string | undefined} Status */
+export const checkState = (CheckID, Status) => (Status ? worst([{CheckID, Status}]) : 'absent')
+
+/** Replays events backward from the current state, into one series for each check and instance.
  * @param {HealthEvent[]} events @param {Current[]} current @returns {Series[]} */
 export function replay(events, current) {
   /** @type {Map<string, Series>} */
   const all = new Map()
-  /** @param {Current} subject @param {string} state the initial state */
-  const seriesOf = ({Node, ServiceID = '', CheckID = '', Name}, state) => {
-    const id = JSON.stringify(CheckID ? [Node, CheckID] : [Node, '', ServiceID])
-    const series = all.get(id) ?? {Node, ServiceID, CheckID, name: Name || CheckID, steps: [{time: -Infinity, state}]}
+  /** @type {Map<string, Series[]>} */
+  const nodeChecks = new Map()
+  /** @param {Current} subject */
+  const seriesOf = ({Node, ServiceID = '', CheckID = '', Name, Status = 'passing'}) => {
+    const id = JSON.stringify([Node, ServiceID, CheckID])
+    const series = all.get(id) ?? {Node, ServiceID, CheckID, name: Name || CheckID, steps: [{time: -Infinity, state: checkState(CheckID, Status)}]}
+    if (!all.has(id) && !ServiceID) nodeChecks.set(Node, [...nodeChecks.get(Node) ?? [], series])
     all.set(id, series)
     return series
   }
-  for (const event of events.toReversed()) {
-    const states = {
-      'check': [event.From || 'absent', event.To ?? ''], 'check-removed': [event.From || 'passing', 'absent'],
-      'service-registered': ['absent', 'passing'], 'service-deregistered': ['passing', 'absent'],
-    }[event.Type]
-    if (states) seriesOf({...event, Name: event.CheckName}, states[0]).steps.push({time: timeOf(event.Time), state: states[1]})
+  current.forEach(seriesOf)
+  for (const event of events.filter(e => e.CheckID || e.ServiceID)) {
+    const time = timeOf(event.Time), isRegistration = event.Type === 'service-registered'
+    const [before, after] = event.CheckID ? [event.From, event.To] : isRegistration ? ['', 'passing'] : ['passing', '']
+    seriesOf({...event, Name: event.CheckName}).steps.splice(0, 1, {time: -Infinity, state: checkState(event.CheckID, before)}, {time, state: checkState(event.CheckID, after)})
+    // A service's history omits what happened to a node while the service was not on it.
+    if (isRegistration) for (const {steps} of nodeChecks.get(event.Node) ?? []) steps.splice(1, 0, {time, state: steps[0].state})
   }
-  for (const subject of current) seriesOf(subject, subject.Status ?? 'passing')
   return [...all.values()]
 }
 
 /** @typedef {{from: number, to: number, state: string}} Segment */
 
 /** Returns the periods between two times in which the combined state of some series was constant. It
- * is absent while the first series is absent, and otherwise the worst state among them.
+ * is absent while the first series is absent, and otherwise maintenance or the worst state among them.
  * @param {Series[]} series @param {number} from @param {number} to
  * @param {number} [complete] the time before which the state is "unknown" @returns {Segment[]} */
 export function segments(series, from, to, complete = from) {
@@ -134,7 +140,8 @@ export function segments(series, from, to, complete = from) {
   steps.forEach(({i, state, time}, n) => {
     states[i] = state
     if (steps[n + 1]?.time === time) return // simultaneous steps take effect together
-    const combined = states[0] === 'absent' ? 'absent' : states.filter(s => s !== 'absent').reduce((a, b) => (severity(b) > severity(a) ? b : a))
+    const combined = states[0] === 'absent' ? 'absent' : states.includes('maintenance') ? 'maintenance'
+      : states.filter(s => s !== 'absent').reduce((a, b) => (severity(b) > severity(a) ? b : a))
     const last = result.at(-1)
     if (last?.state === combined) return
     if (last) last.to = time
@@ -163,8 +170,10 @@ export function instanceLanes(all) {
  * @param {Series[]} all @returns {Lane[]} */
 export const checkLanes = all => all.filter(s => s.CheckID).map(s => ({name: s.ServiceID ? `${s.ServiceID}: ${s.name}` : s.name, series: [s]}))
 
-/** Returns the time up to which a lane may have lost records, or 0.
+/** Returns the time up to which a lane may have lost records, or 0. A truncation whose subject is not a
+ * single check, instance or node may affect any lane.
  * @param {Lane} lane @param {Truncation[]} truncations */
 export function completeSince({series}, truncations) {
-  return Math.max(0, ...truncations.filter(({Subject}) => Subject === '' || Subject.includes(series[0].Node)).map(t => timeOf(t.Time)))
+  const subjects = series.map(s => (s.CheckID ? `check ${s.CheckID} on ${s.Node}` : `instance ${s.ServiceID} on ${s.Node}`))
+  return Math.max(0, ...truncations.filter(t => subjects.includes(t.Subject) || !/^(check|instance|node) /.test(t.Subject)).map(t => timeOf(t.Time)))
 }

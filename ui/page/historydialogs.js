@@ -42,7 +42,7 @@ export async function confirmRevert(key, index) {
         <ol class="revert" tabindex="0" aria-label="Plan">${steps.slice(0, maxListed).map((step, i) => html`<li><p>${!step.To ? 'Delete' : step.From ? 'Change' : 'Recreate'} <b class="mono">${step.Key}</b></p>
           ${i < maxDiffs ? valueDiff(step.From, step.To) : nothing}</li>`)}
           ${steps.length > maxListed ? html`<li class="dim">and ${steps.length - maxListed} more</li>` : nothing}</ol>`,
-      copy: [curl(`${path}&cas=${cas}`, {method: 'PUT'}), praetor('kv revert', `-to=${index}`, ...keyArguments(key))],
+      copy: [curl(`${path}&cas=${cas}`, {method: 'PUT'}), praetor('kv revert', `-to=${index}`, `-unchanged-since=${cas}`, ...keyArguments(key))],
       async action() {
         await put(`${path}&cas=${cas}`).catch(error => {
           throw error.status === 409 ? new Error('Nothing was reverted, because someone else made a change first. Cancel, and review the history again.') : error

@@ -71,12 +71,23 @@ test("an instance's band combines its registration, its checks and its node's ch
     {'web: http': '0-10 passing, 10-30 warning, 30-100 passing', 'serfHealth': '0-20 passing, 20-40 critical, 40-100 passing'})
 })
 
+test('a band does not carry a failure over to a later stay on the same node', () => {
+  const events = [instance(50, 'a', 'registered'), instance(20, 'a', 'deregistered'), check(10, 'a', 'passing', 'critical', 'serfHealth')]
+  const current = [{Node: 'a', ServiceID: 'web'}, {Node: 'a', CheckID: 'serfHealth', Status: 'passing'}]
+  assert.deepEqual(bands(instanceLanes(replay(events, current))), {a: '0-10 passing, 10-20 critical, 20-50 absent, 50-100 passing'})
+})
+
+test('maintenance is not shown as a failure', () => {
+  const events = [check(30, 'a', 'critical', '', '_node_maintenance'), check(20, 'a', 'passing', 'critical'), check(10, 'a', '', 'critical', '_node_maintenance')]
+  assert.deepEqual(bands(instanceLanes(replay(events, [{Node: 'a', ServiceID: 'web'}]))), {a: '0-10 passing, 10-30 maintenance, 30-100 critical'})
+})
+
 test('a band claims nothing about the time for which records were dropped', () => {
-  const [a, b] = checkLanes(replay([check(60, 'web10', 'passing', 'critical'), check(50, 'web1', 'critical', 'passing')], []))
+  const [b, a] = checkLanes(replay([check(60, 'web10', 'passing', 'critical'), check(50, 'web1', 'critical', 'passing')], []))
   const truncations = [{...at(30), Subject: 'check http on web1'}]
   assert.equal(band(a, completeSince(a, truncations)), '0-30 unknown, 30-50 critical, 50-100 passing')
   assert.equal(band(b, completeSince(b, truncations)), '0-60 passing, 60-100 critical')
-  assert.equal(completeSince(b, [{...at(30), Subject: ''}]), 30_000)
+  assert.equal(completeSince(b, [{...at(30), Subject: 'service web'}]), 30_000)
 })
 
 test('a check is failing since its last transition, unless the history lags behind', () => {
