@@ -14,10 +14,12 @@ import (
 // putNode stores n, replacing any node with the same name.
 func (t *Txn) putNode(n *Node) {
 	node := foldName(n.Node)
-	if old, ok := t.nodes.Get(node); ok {
+	old, ok := t.nodes.Get(node)
+	if ok {
 		t.unindexNode(node, old)
 	}
 	t.nodes.Insert(node, n)
+	t.report(node, Row{Node: old}, Row{Node: n})
 	if n.ID != "" {
 		t.ids.Insert(foldName(n.ID), node)
 	}
@@ -46,6 +48,7 @@ func (t *Txn) removeNode(node string) {
 	for _, s := range values(t.services.Tree(), radix.KeyPrefix(node)) {
 		t.removeService(node, s.ID)
 	}
+	t.report(node, Row{Node: n}, Row{})
 	t.removeCoordinate(node)
 	t.nodes.Delete(node)
 	t.unindexNode(node, n)
@@ -84,6 +87,7 @@ func (t *Txn) markNode(node string, n *Node) {
 // putService stores s, replacing any service with the same ID on the node.
 func (t *Txn) putService(node string, s *Service) {
 	old, existed := t.services.Insert(radix.Key(node, s.ID), s)
+	t.report(node, Row{Service: old}, Row{Service: s})
 	t.recordTagCounts(s, +1)
 	if existed {
 		t.unindexService(node, old)
@@ -106,6 +110,7 @@ func (t *Txn) removeService(node, id string) {
 		removesCheck.Hit()
 		t.removeCheck(node, c.CheckID)
 	}
+	t.report(node, Row{Service: s}, Row{})
 	t.unindexService(node, s)
 	t.marks.mark(topicNodeServices, node)
 }
@@ -176,7 +181,9 @@ func splitTagKey(row string) (service, tag string, ok bool) {
 
 // putCheck stores c, replacing any check with the same ID on the node.
 func (t *Txn) putCheck(node string, c *Check) {
-	if old, existed := t.checks.Insert(radix.Key(node, c.CheckID), c); existed {
+	old, existed := t.checks.Insert(radix.Key(node, c.CheckID), c)
+	t.report(node, Row{Check: old}, Row{Check: c})
+	if existed {
 		t.unindexCheck(node, old)
 	}
 	if c.Status == Critical {
@@ -189,6 +196,7 @@ func (t *Txn) putCheck(node string, c *Check) {
 
 func (t *Txn) removeCheck(node, id string) {
 	if c, ok := t.checks.Delete(radix.Key(node, id)); ok {
+		t.report(node, Row{Check: c}, Row{})
 		t.unindexCheck(node, c)
 		t.losses = append(t.losses, Loss{node, id})
 	}

@@ -23,6 +23,26 @@ type Txn struct {
 	tagDeltas      []tagCountDelta // pending changes to the tags view
 
 	losses []Loss // since the last TakeLosses
+
+	observer Observer // may be nil
+}
+
+// An Observer is told about each node, service and check that a Txn stores or removes.
+type Observer interface {
+	// RowChanged reports a change to a row of the named node. An absent row is the zero
+	// Row. RowChanged must not use the Txn.
+	RowChanged(node string, before, after Row)
+}
+
+// Observe makes the transaction report its later changes to o.
+func (t *Txn) Observe(o Observer) { t.observer = o }
+
+// report tells the observer about a change to a row of a node, which must be stored.
+func (t *Txn) report(node string, before, after Row) {
+	if t.observer != nil {
+		n, _ := t.nodes.Get(node)
+		t.observer.RowChanged(n.Node, before, after)
+	}
 }
 
 // A Loss is an event that invalidates dependent sessions: the removal of a node, or a

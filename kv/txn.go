@@ -16,7 +16,22 @@ type Txn struct {
 	entries        radix.Txn[record]
 	deleted        tombstonesTxn
 	sessionChanges *sessionsTxn // nil until a command touches sessions
+	observer       Observer     // may be nil
 }
+
+// An Observer is told about each change that a Txn makes to a key. It may read from the
+// Txn, but must not change it.
+type Observer interface {
+	// KeyChanged reports a write or the deletion of one key. An absent entry is the zero
+	// Entry. The values may be retained, but must not be modified.
+	KeyChanged(before, after Entry)
+	// DeletingTree reports that all keys under prefix are about to be deleted.
+	// KeyChanged is not called for them.
+	DeletingTree(prefix string)
+}
+
+// Observe makes the transaction report its later changes to o.
+func (t *Txn) Observe(o Observer) { t.observer = o }
 
 // Txn starts a transaction on s. Transactions must be sequential: if two start from the
 // same State, only one of them may be committed and notified.
@@ -138,7 +153,8 @@ func (t *Txn) set(index uint64, c Command) {
 // writes an entry goes through put.
 func (t *Txn) put(index uint64, e *Entry) {
 	holder := ""
-	if old, ok := t.lookup(e.Key); ok {
+	old, ok := t.lookup(e.Key)
+	if ok {
 		if sameContent(&old, e) {
 			skipsUnchangedWrite.Hit()
 			return
@@ -150,6 +166,10 @@ func (t *Txn) put(index uint64, e *Entry) {
 	t.entries.Insert(e.Key, newRecord(e))
 	t.deleted.remove(e.Key) // the entry's ModifyIndex supersedes the tombstone
 	t.moveLock(e.Key, holder, e.Session)
+	if t.observer != nil {
+		stored, _ := t.lookup(e.Key) // unlike e, it shares no memory with the command
+		t.observer.KeyChanged(old, stored)
+	}
 }
 
 // setTimestamp stamps subsequent changes to the trees with index, so that Changes can
@@ -186,6 +206,9 @@ func (t *Txn) remove(index uint64, key string) {
 		t.setTimestamp(index)
 		t.deleted.tombs.Insert(key, index)
 		t.moveLock(key, old.entry(key).Session, "")
+		if t.observer != nil {
+			t.observer.KeyChanged(old.entry(key), Entry{})
+		}
 	}
 }
 
@@ -204,6 +227,9 @@ func (t *Txn) removeCAS(index uint64, c Command) bool {
 // tombstone, so that a deletion advances the index only of those prefixes that lost a
 // key. A large deletion leaves an equivalent prefixTombstone instead.
 func (t *Txn) removeTree(index uint64, prefix string) {
+	if t.observer != nil {
+		t.observer.DeletingTree(prefix)
+	}
 	t.setTimestamp(index)
 	removed := t.entries.DeletePrefix(prefix)
 	if t.deleted.addPrefixTombstone(index, removed) {

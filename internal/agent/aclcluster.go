@@ -61,6 +61,9 @@ func (g guardedCluster) Write(ctx context.Context, cmd []byte) (state.Result, er
 	if err != nil {
 		return state.Result{}, err
 	}
+	if caller != nil && caller.Token != nil {
+		ctx = state.WithAccessor(ctx, caller.Token.AccessorID)
+	}
 	return g.inner.Write(ctx, cmd)
 }
 

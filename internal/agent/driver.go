@@ -170,9 +170,10 @@ func (d *driver) holdWritesUntil() time.Duration {
 
 // submitWrite submits cmd with the next batch and waits for the core's response.
 func (d *driver) submitWrite(ctx context.Context, cmd []byte) (server.Response, error) {
+	accessor := state.Accessor(ctx)
 	return d.roundTrip(ctx, d.PostBatched, func(now time.Duration, id server.RequestID) {
 		d.lastWriteAt = now
-		d.core.Submit(now, id, cmd)
+		d.core.SubmitAs(now, id, cmd, accessor)
 	})
 }
 

@@ -172,8 +172,10 @@ func (a *serverAgent) serverConfig() server.Config {
 		DiscoveryTimeout: 3 * join.StaggerDelay, // long enough to skip two unresponsive join targets
 		HoldTimeout:      a.cfg.Raft.LeaderWait,
 		SnapshotEntries:  reloadable.SnapshotEntries, SnapshotInterval: reloadable.SnapshotInterval,
-		Rand:  a.opts.Rand.NewRand(),
-		Trace: telemetry.NewRaftLog(a.log, a.memberName).Log,
+		History:   server.HistoryConfig{Disabled: !a.cfg.History.Enabled, Limits: a.cfg.History.Limits()},
+		WallClock: func(time.Duration) time.Time { return time.Now() },
+		Rand:      a.opts.Rand.NewRand(),
+		Trace:     telemetry.NewRaftLog(a.log, a.memberName).Log,
 	}
 }
 

@@ -21,6 +21,8 @@ const (
 	TagLevel      = "level"     // servers: the state.Level; state.FirstLevel if absent
 	TagCluster    = "cluster"   // servers: the cluster ID in hexadecimal; 0 if none
 	TagEpoch      = "epoch"     // after a recovery: the raft.Epoch in hexadecimal; clients then set TagCluster too
+	// TagNoHistory is "1" on a server whose configuration disables the history.
+	TagNoHistory = "no_history"
 	// TagPortWAN is a server's gossip port in the WAN pool.
 	TagPortWAN = "wan_join_port"
 	// TagWANToggles counts the times that a datacenter's servers have left or rejoined

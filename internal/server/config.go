@@ -47,6 +47,11 @@ type Config struct {
 	SnapshotInterval  time.Duration // average delay before that snapshot; negative means no delay
 	SnapshotBytes     int           // also take a snapshot after this many bytes of commands
 
+	History HistoryConfig
+	// WallClock returns the date and time at the monotonic time now. Only the history
+	// uses it. If it is nil, the clock starts at the Unix epoch.
+	WallClock func(now time.Duration) time.Time
+
 	Rand  *rand.Rand
 	Trace func(TraceEvent) // may be nil
 }
@@ -82,6 +87,10 @@ func (c *Config) setDefaults() {
 	setDefault(&c.SnapshotEntries, DefaultSnapshotEntries)
 	setDefault(&c.SnapshotInterval, DefaultSnapshotInterval)
 	setDefault(&c.SnapshotBytes, DefaultSnapshotBytes)
+	setDefault(&c.History.Limits, state.DefaultHistoryLimits)
+	if c.WallClock == nil {
+		c.WallClock = time.Unix(0, 0).Add
+	}
 }
 
 // Tune reconfigures a running server with the snapshot settings of c and with the

@@ -64,9 +64,9 @@ func (d *leaderDuties) requeueDeferred() {
 
 // proposeRewritten proposes a client's command, as rewritten by rewriteCommand, and
 // returns the index and term of the last entry.
-func (s *Server) proposeRewritten(now time.Duration, kind state.CommandKind, cmd []byte) (raft.Index, raft.Term, error) {
-	cmds := s.rewriteCommand(kind, cmd)
-	first, term, err := s.proposeCommands(now, cmds...)
+func (s *Server) proposeRewritten(now time.Duration, kind state.CommandKind, w *write) (raft.Index, raft.Term, error) {
+	cmds := s.rewriteCommand(kind, w.cmd)
+	first, term, err := s.proposeAs(now, w.accessor, cmds)
 	return first + raft.Index(len(cmds)-1), term, err
 }
 

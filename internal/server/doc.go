@@ -42,6 +42,7 @@
 //   - autopilot.go, serverhealth.go, membership.go: adding, promoting and removing
 //     servers
 //   - timers.go: expiring sessions and lock-delays
+//   - history.go: starting the history, stamping commands, and dropping old records
 //   - cleanup.go: removing tombstones and abandoned restores
 //
 // Server lifecycle:

@@ -68,7 +68,8 @@ func codeOf(err error) replyCode {
 // receiveForward handles a write forwarded by a server that believes this one is the
 // leader.
 func (s *Server) receiveForward(now time.Duration, from raft.NodeID, f *Forward) {
-	w := &write{id: RequestID(f.ID), from: from, cmd: f.Cmd, deadline: now + s.cfg.HoldTimeout}
+	w := &write{id: RequestID(f.ID), from: from, deadline: now + s.cfg.HoldTimeout}
+	w.cmd, _, w.accessor = state.Unstamp(f.Cmd)
 	switch {
 	case len(f.Cmd) > state.MaxCommandSize:
 		s.send(from, PeerBody{Reply: &Reply{ID: f.ID, Code: codeTooLarge}})

@@ -31,6 +31,9 @@ type leaderDuties struct {
 	viewCurrent   bool        // an entry of this leader's term has been applied
 	proposedLevel state.Level // the highest command level that this leader has proposed
 
+	trackingChangedAt raft.Index    // the last entry of this leader that may change the tracked prefixes
+	nextAgeCheck      time.Duration // when the history is next checked for old records
+
 	timers    timers    // session TTLs and lock-delays
 	isolation isolation // whether this leader is cut off from gossip
 
@@ -62,6 +65,7 @@ func newDuties() leaderDuties {
 // reset is called when this server becomes the leader.
 func (d *leaderDuties) reset(now time.Duration) {
 	d.nextFullReconcile, d.serversChanged, d.viewCurrent, d.proposedLevel = now, true, false, 0
+	d.trackingChangedAt = 0
 	clear(d.pending)
 	clear(d.unknownSince)
 	d.isolation.reset(now)
@@ -108,4 +112,5 @@ func (s *Server) runDuties(now time.Duration) {
 	s.reapTombstones(now)
 	s.abortIdleRestore(now)
 	s.expireTimers(now)
+	s.sweepHistory(now)
 }

@@ -18,6 +18,9 @@ func (s *Server) tags() map[string]string {
 	if s.cfg.Level > state.FirstLevel {
 		t[roster.TagLevel] = strconv.Itoa(int(s.cfg.Level))
 	}
+	if s.cfg.History.Disabled {
+		t[roster.TagNoHistory] = "1"
+	}
 	if s.cfg.Bootstrap {
 		t[roster.TagBootstrap] = "1"
 	}

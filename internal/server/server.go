@@ -92,6 +92,9 @@ const retryInterval = 50 * time.Millisecond
 // if there is none.
 func New(now time.Duration, cfg Config, stored raft.Stored, snapshot *state.View) (*Server, error) {
 	cfg.setDefaults()
+	if err := cmp.Or(cfg.History.Limits.Health.Validate(), cfg.History.Limits.Keys.Validate()); err != nil {
+		return nil, fmt.Errorf("server: %w", err)
+	}
 	var snapshotIndex uint64
 	if snapshot != nil {
 		snapshotIndex = snapshot.Index

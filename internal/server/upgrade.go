@@ -47,6 +47,9 @@ func (s *Server) lowestLevelServer() (id raft.NodeID, level state.Level) {
 // of them must have supported the commands in the log.
 func (s *Server) clusterLevel() state.Level {
 	_, level := s.lowestLevelServer()
+	if level >= state.HistoryLevel && s.machine.View.Level < state.HistoryLevel && s.historyBlocker() != "" {
+		level = state.HistoryLevel - 1
+	}
 	return max(level, s.machine.View.Level)
 }
 
@@ -58,6 +61,9 @@ func (s *Server) checkLevel(cmds ...[]byte) error {
 		return nil
 	}
 	id, level := s.lowestLevelServer()
+	if level >= need {
+		return fmt.Errorf("history has not started, because %s", s.historyBlocker())
+	}
 	m, known := s.memberOf(id)
 	if !known {
 		return fmt.Errorf("this command requires all servers to support level %d, but server %s is in the Raft configuration and not in the gossip pool: start it, or remove it with 'praetor operator raft remove-peer -id=%s'", need, id, id)
@@ -69,10 +75,20 @@ func (s *Server) checkLevel(cmds ...[]byte) error {
 // server proposes goes through this method, so that no command reaches a server that
 // does not support it.
 func (s *Server) proposeCommands(now time.Duration, cmds ...[]byte) (raft.Index, raft.Term, error) {
+	return s.proposeAs(now, "", cmds)
+}
+
+// proposeAs is like proposeCommands, on behalf of the token with the given accessor ID.
+func (s *Server) proposeAs(now time.Duration, accessor string, cmds [][]byte) (raft.Index, raft.Term, error) {
 	if err := s.checkLevel(cmds...); err != nil {
 		return 0, 0, err
 	}
+	changesTracking := slices.ContainsFunc(cmds, state.MayChangeTracking)
+	cmds = s.stamp(now, accessor, cmds)
 	index, term, err := s.raft.Propose(now, cmds)
+	if err == nil && changesTracking {
+		s.duties.trackingChangedAt = s.raft.LastIndex()
+	}
 	if err == nil {
 		s.duties.proposedLevel = max(s.duties.proposedLevel, state.RequiredLevel(cmds))
 	}

@@ -25,6 +25,12 @@ func withLevels(levels ...state.Level) func(int, *Config) {
 	return func(i int, c *Config) { c.Expect, c.Level = 3, levels[i] }
 }
 
+// withoutHistory configures a cluster of n servers that stays at the first level until a
+// test raises it.
+func withoutHistory(n int) func(int, *Config) {
+	return func(_ int, c *Config) { c.Expect, c.History.Disabled = n, true }
+}
+
 // allHaveKey reports whether every live server has the key.
 func (g *serverGroup) allHaveKey(key string) bool {
 	return g.find(func(n *node) bool { e, _ := n.View().KV.Get(key, nil); return e == nil }) == nil
@@ -75,7 +81,7 @@ func TestNewCommandsAreRejectedUntilAllServersAreUpgraded(t *testing.T) {
 }
 
 func TestServerUnknownToGossipCountsAsOld(t *testing.T) {
-	g := newGroup(t, 1, withExpect(1))
+	g := newGroup(t, 1, withoutHistory(1))
 	l := g.leader()
 	c := l.raft.Config()
 	c.Learners = append(c.Learners, raft.Peer{ID: "id-9", Addr: "10.0.0.9:8300"})
@@ -98,7 +104,7 @@ func TestLeaderProposalsRespectClusterLevel(t *testing.T) {
 
 func TestOldServerIsNotAddedOnceLogHasNewerCommands(t *testing.T) {
 	for _, levelInLog := range []state.Level{1, 2} {
-		g := newGroup(t, 3, withExpect(3))
+		g := newGroup(t, 3, withoutHistory(3))
 		g.mustApply(g.leader(), setCommandAtLevel(levelInLog, "a"))
 		n := g.start(3, func(_ int, c *Config) { c.Level = 1 }, diskLog{})
 		n.Join(g.now, g.nodes[0].cfg.Gossip.Addr)
@@ -120,7 +126,7 @@ func TestOldServerIsNotAddedOnceLogHasNewerCommands(t *testing.T) {
 
 // An uncommitted entry counts too, because it may still be applied.
 func TestOldServerIsNotAddedWhileNewerCommandIsUncommitted(t *testing.T) {
-	g := newGroup(t, 3, withExpect(3))
+	g := newGroup(t, 3, withoutHistory(3))
 	l := g.leader()
 	if _, _, err := l.proposeCommands(g.now, setCommandAtLevel(2, "a")); err != nil {
 		t.Fatal(err)

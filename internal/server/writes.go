@@ -34,7 +34,8 @@ const (
 type write struct {
 	id            RequestID   // the driver's request ID, or another server's forwardID
 	from          raft.NodeID // the server that forwarded it; "" if submitted locally
-	cmd           []byte
+	cmd           []byte      // without an envelope
+	accessor      string      // accessor ID of the writer's token, or ""
 	deadline      time.Duration
 	stage         writeStage
 	to            raft.NodeID // set when forwarded or transferring
@@ -72,10 +73,14 @@ func newWrites(firstID forwardID) writeTable {
 
 // Submit submits cmd as a write. The response appears in Effects.Responses within
 // Config.HoldTimeout.
-func (s *Server) Submit(now time.Duration, id RequestID, cmd []byte) {
-	w := &write{id: id, cmd: cmd, deadline: now + s.cfg.HoldTimeout}
+func (s *Server) Submit(now time.Duration, id RequestID, cmd []byte) { s.SubmitAs(now, id, cmd, "") }
+
+// SubmitAs is like Submit, but the history attributes the write to the token with the
+// given accessor ID.
+func (s *Server) SubmitAs(now time.Duration, id RequestID, cmd []byte, accessor string) {
+	w := &write{id: id, cmd: cmd, accessor: accessor, deadline: now + s.cfg.HoldTimeout}
 	switch {
-	case len(cmd) > state.MaxCommandSize:
+	case len(cmd) > state.MaxCommandSize, accessor != "" && len(cmd) > state.MaxCommandSize-state.MaxStampSize:
 		s.respond(Response{ID: id, Err: state.ErrTooLarge})
 	case s.writes.numPending >= s.cfg.MaxRequests:
 		s.respond(Response{ID: id, Err: state.ErrBusy})
@@ -100,6 +105,10 @@ func (s *Server) WritesInFlight() int {
 func (s *Server) addWrite(now time.Duration, w *write) {
 	s.writes.all = append(s.writes.all, w)
 	s.writes.numPending++
+	if state.IsStamped(w.cmd) {
+		s.reject(w, "only the leader may set the time and the author of a command")
+		return
+	}
 	s.dispatch(now, w)
 }
 
@@ -126,7 +135,7 @@ func (s *Server) dispatch(now time.Duration, w *write) {
 		w.stage, w.to, w.forward = stageForwarded, leader, s.writes.nextID
 		s.writes.nextID++
 		s.writes.forwarded[w.forward] = w
-		s.send(leader, PeerBody{Forward: &Forward{ID: w.forward, Cmd: w.cmd}})
+		s.send(leader, PeerBody{Forward: &Forward{ID: w.forward, Cmd: s.forwardedCommand(w)}})
 	}
 }
 
@@ -165,7 +174,7 @@ func (s *Server) propose(now time.Duration, w *write) {
 		s.finish(w, state.Result{Index: s.machine.View.ClientIndex(), Data: state.AppendOutcome(nil, state.Outcome{Errors: errs})}, nil)
 		return
 	}
-	index, term, err := s.proposeRewritten(now, kind, w.cmd)
+	index, term, err := s.proposeRewritten(now, kind, w)
 	switch err {
 	case nil:
 		s.markProposed(w, index, term)

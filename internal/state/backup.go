@@ -30,8 +30,9 @@ import (
 // follower reaches that entry while it is still loading, it defers the entry and all
 // later ones until loading finishes.
 //
-// A restore covers the keys, external nodes, prepared queries, tokens and policies, and
-// the autopilot configuration. [MergeBackupCommand] lists the exceptions.
+// A restore covers the keys, external nodes, prepared queries, tokens and policies, the
+// autopilot configuration, and the history (see restoreHistory). [MergeBackupCommand]
+// lists the exceptions.
 //
 // Indexes never decrease, even if the backup comes from another cluster with a longer
 // log. After a restore, the indexes that clients see exceed the log's by
@@ -199,6 +200,7 @@ func (b *batch) applyBackup(index uint64, payload []byte) (notes []byte, err err
 		return nil, fmt.Errorf("restore: backup is incomplete: only %d bytes received", backup.Size)
 	}
 	b.backup = nil // discarded even if the restore fails
+	b.stamp.Index = backup.restoreIndex
 	switch {
 	case b.loadedBackup.Err != nil:
 		return nil, b.loadedBackup.Err
@@ -236,6 +238,7 @@ func (b *batch) restoreBackup(index, restoreIndex uint64, saved *View) error {
 	b.commit()
 	keys, timers := b.kvState.Restore(restoreIndex, saved.KV)
 	b.replaceKeys(keys)
+	b.restoreHistory(nil) // Restore does not report how the keys differ from the backup's
 	b.startedTimers = append(b.startedTimers, timers...)
 	b.replaceACL(b.acl.Restore(restoreIndex, saved.ACL))
 	b.finishRestore(index, restoreIndex, saved)

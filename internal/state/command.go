@@ -21,6 +21,8 @@ const (
 	KindTxn       CommandKind = 5
 	kindBackup    CommandKind = 6
 	kindACL       CommandKind = 7
+	kindStamped   CommandKind = 8 // an envelope around another command; see stamp.go
+	kindHistory   CommandKind = 9
 	// KindAdmin is never written to the log. The leader executes it immediately.
 	KindAdmin CommandKind = 128
 )
@@ -39,7 +41,7 @@ func CommandName(cmd []byte) string {
 		return "catalog"
 	case KindTxn:
 		return "txn"
-	case kindAutopilot, kindRestore, kindBackup, kindACL, KindAdmin:
+	case kindAutopilot, kindRestore, kindBackup, kindACL, kindHistory, KindAdmin:
 		return "operator"
 	}
 	return "other"
@@ -124,20 +126,30 @@ func CheckCommand(kind CommandKind, payload []byte) (err error) {
 		_, err = DecodeTxn(payload)
 	case kindACL:
 		_, err = acl.DecodeCommand(payload)
+	case kindHistory:
+		_, err = decodeHistory(payload)
 	default:
 		err = fmt.Errorf("command kind %d: %w", kind, errNewerCommand)
 	}
 	return err
 }
 
-// SplitCommand splits a command into its kind and payload. It returns an error if a
-// server at the given level cannot understand the command.
+// SplitCommand splits a command into its kind and payload, looking through its envelope
+// if it has one. It returns an error if a server at the given level cannot understand
+// the command.
 func SplitCommand(b []byte, level Level) (CommandKind, []byte, error) {
 	if len(b) < CommandHeaderSize {
 		return 0, nil, fmt.Errorf("command of %d bytes has no header", len(b))
 	}
 	if l := commandLevel(b); l < FirstLevel || l > level {
 		return 0, nil, fmt.Errorf("level %d: %w", l, errNewerCommand)
+	}
+	if IsStamped(b) {
+		inner, _, _, err := openEnvelope(b)
+		if err != nil {
+			return 0, nil, err
+		}
+		return SplitCommand(inner, level)
 	}
 	return CommandKind(b[1]), b[CommandHeaderSize:], nil
 }

@@ -19,13 +19,13 @@ type Level uint8
 // The levels.
 const (
 	FirstLevel  Level = 1 // the first release
-	NewestLevel Level = 4 // this release
+	NewestLevel Level = 5 // this release
 )
 
 // introducedAt maps each command feature that the first release lacks to the level that
 // introduced it. A key is a CommandKind, a kv.Op, a catalog.Op, a Verb, or another
 // typed operation constant.
-var introducedAt = map[any]Level{kindBackup: BackupLevel, kindACL: ACLLevel, backupMerge: MergeLevel}
+var introducedAt = map[any]Level{kindBackup: BackupLevel, kindACL: ACLLevel, backupMerge: MergeLevel, kindStamped: HistoryLevel, kindHistory: HistoryLevel}
 
 // featureLevel returns the lowest level that supports all the given command features.
 func featureLevel(features ...any) Level {

@@ -24,6 +24,8 @@
 //   - txn.go, txncodec.go: transactions over the KV store and the catalog
 //   - sessions.go: invalidating sessions when their nodes or checks fail
 //   - acl.go: tokens and policies
+//   - history.go, historycommand.go, historyquery.go, stamp.go: the record of changes
+//   - healthhistory.go, keyhistory.go, revert.go: what it records, and undoing changes
 //   - autopilot.go: the autopilot configuration
 //   - snapshot.go: saving and loading the state
 //   - backup.go: restoring a backup; restore.go has the first release's protocol

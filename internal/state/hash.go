@@ -24,5 +24,8 @@ func (v *View) Hash() uint64 {
 	if v.ACL.WasModified() {
 		v.ACL.Save(h)
 	}
+	if v.History.Recording() {
+		v.History.save(h)
+	}
 	return h.Sum64()
 }

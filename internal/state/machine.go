@@ -6,6 +6,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/acl"
+	"praetor/internal/history"
 	"praetor/kv"
 )
 
@@ -28,7 +29,7 @@ type Machine struct {
 
 // NewMachine returns a machine with an empty state.
 func NewMachine() Machine {
-	return Machine{View: &View{KV: kv.New(), Catalog: catalog.New(), ACL: acl.New()}, Level: NewestLevel}
+	return Machine{View: &View{KV: kv.New(), Catalog: catalog.New(), ACL: acl.New(), History: newHistory()}, Level: NewestLevel}
 }
 
 // Entry is an entry of the log.
@@ -54,9 +55,9 @@ type batch struct {
 	results      []Result
 }
 
-// stores holds the KV store and the catalog while a batch modifies them. Each store's
-// transaction starts with the first command for that store, so an unmodified store
-// costs nothing.
+// stores holds the KV store, the catalog and the history while a batch modifies them.
+// Each store's transaction starts with the first command for that store, so an
+// unmodified store costs nothing.
 type stores struct {
 	kvState       *kv.State // state before the open transaction
 	catalogState  *catalog.State
@@ -64,6 +65,11 @@ type stores struct {
 	catalog       *catalog.Txn
 	committed     notifiers
 	startedTimers []kv.Timer
+
+	historyState *History
+	history      *historyTxn
+	stamp        history.Stamp // of the current command
+	stamped      bool          // the command has an envelope
 }
 
 // notifiers lists committed transactions, in order.
@@ -73,6 +79,9 @@ type notifiers []interface{ Notify() }
 func (s *stores) kvTxn() *kv.Txn {
 	if s.kv == nil {
 		s.kv = s.kvState.Txn()
+		if s.historyState.tracksAny() {
+			s.kv.Observe(s)
+		}
 	}
 	return s.kv
 }
@@ -81,6 +90,9 @@ func (s *stores) kvTxn() *kv.Txn {
 func (s *stores) catalogTxn() *catalog.Txn {
 	if s.catalog == nil {
 		s.catalog = s.catalogState.Txn()
+		if s.historyState.Recording() {
+			s.catalog.Observe(s)
+		}
 	}
 	return s.catalog
 }
@@ -94,11 +106,14 @@ func (s *stores) commit() {
 	if s.catalog != nil {
 		s.catalogState, s.committed = s.catalog.Commit(), append(s.committed, s.catalog)
 	}
+	if s.history != nil {
+		s.commitHistory()
+	}
 	s.rollback()
 }
 
 // rollback discards all changes since the last commit.
-func (s *stores) rollback() { s.kv, s.catalog = nil, nil }
+func (s *stores) rollback() { s.kv, s.catalog, s.history = nil, nil, nil }
 
 // Apply applies the commands of entries in order. It returns their results and a
 // function that wakes the waiters, which the caller must call after making the new View
@@ -114,7 +129,7 @@ func (m *Machine) Apply(entries []Entry) (results []Result, notify func(), err e
 	b := &m.batch
 	clear(b.committed) // a transaction left in the reused array would keep its old state in memory
 	*b = batch{
-		stores:   stores{kvState: m.View.KV, catalogState: m.View.Catalog, committed: b.committed[:0]},
+		stores:   stores{kvState: m.View.KV, catalogState: m.View.Catalog, historyState: m.View.History, committed: b.committed[:0]},
 		maxLevel: m.Level, level: m.View.Level, acl: m.View.ACL,
 		autopilot: m.View.Autopilot, upload: m.View.Upload, backup: m.View.Backup, loadedBackup: m.LoadedBackup, indexOffset: m.View.IndexOffset,
 		results: b.results[:0],
@@ -134,6 +149,7 @@ func (m *Machine) Apply(entries []Entry) (results []Result, notify func(), err e
 			if IsNewerVersionError(err) {
 				return nil, nil, fmt.Errorf("server: apply log entry %d: %w", index, err)
 			}
+			b.endCommand()
 			res.OK, res.Data = ok && err == nil, data
 			if err != nil {
 				res.Err = err.Error()
@@ -145,7 +161,7 @@ func (m *Machine) Apply(entries []Entry) (results []Result, notify func(), err e
 	b.commit()
 	m.View = &View{
 		Index: index, IndexOffset: b.indexOffset, Term: term, Level: b.level, KV: b.kvState, Catalog: b.catalogState, Autopilot: b.autopilot,
-		ACL: b.acl, Upload: b.upload, Backup: b.backup,
+		ACL: b.acl, History: b.historyState, Upload: b.upload, Backup: b.backup,
 	}
 	// Drop the loaded state once its backup has been restored, aborted or replaced.
 	if b.backup != m.LoadedBackup.Backup {
@@ -169,6 +185,7 @@ func (b *batch) apply(index uint64, cmd []byte) (ok bool, data []byte, err error
 	if l := commandLevel(cmd); l > FirstLevel {
 		b.level = max(b.level, l)
 	}
+	b.beginCommand(index, cmd, kind)
 	if kind == KindTxn {
 		ops, err := DecodeTxn(payload)
 		if err != nil {
@@ -220,6 +237,8 @@ func (b *batch) applyWithoutData(index uint64, kind CommandKind, payload []byte)
 			return false, err
 		}
 		return true, b.restore(index, c)
+	case kindHistory:
+		return b.applyHistory(payload)
 	}
 	return false, fmt.Errorf("command kind %d: %w", kind, errNewerCommand)
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -65,7 +66,7 @@ func (b *batch) mergeBackup(index, restoreIndex uint64, saved *View, target Rest
 	}
 	b.commit()
 	m.reportSessions()
-	b.replaceKeys(b.kvState.Merge(restoreIndex, saved.KV, m.report.Add))
+	m.mergeKeys()
 	if saved.Autopilot.ModifyIndex == 0 && b.autopilot.ModifyIndex > 0 {
 		m.report.Add("", "autopilot configuration kept: the backup has none")
 	}
@@ -74,6 +75,34 @@ func (b *batch) mergeBackup(index, restoreIndex uint64, saved *View, target Rest
 	b.replaceACL(b.acl.Merge(restoreIndex, saved.ACL, aclTarget, m.report.Add))
 	b.finishRestore(index, restoreIndex, saved)
 	return json.Marshal(m.report.Notes())
+}
+
+// mergeKeys restores the keys and their history. The history continues from the backup's
+// keys, so a key that ends up different from the backup counts as changed.
+func (m *backupMerger) mergeKeys() {
+	var differing []string
+	m.replaceKeys(m.kvState.Merge(m.restoreIndex, m.saved.KV, func(key, reason string) {
+		m.report.Add(key, reason)
+		differing = append(differing, key)
+	}))
+	switch u := m.saved.Upload; {
+	case !m.historyState.Recording(): // the notes must match those of older servers
+	case u != nil && u.ID == historyUploadID:
+		m.report.Add("", "history left out: it is unreadable")
+	case !m.saved.History.Recording() && m.historyState.tracksAny():
+		m.report.Add("", "key history discarded: the backup has none")
+	}
+	if m.restoreHistory(m.saved.History); !m.historyState.tracksAny() {
+		return
+	}
+	entry := func(keys *kv.State, key string) kv.Entry {
+		e, _ := keys.Get(key, nil)
+		return *cmp.Or(e, new(kv.Entry))
+	}
+	slices.Sort(differing)
+	for _, key := range slices.Compact(differing) {
+		m.KeyChanged(entry(m.saved.KV, key), entry(m.kvState, key))
+	}
 }
 
 // datacenterOf returns the datacenter in which a catalog was saved, or "" if it is

@@ -143,15 +143,23 @@ func (u *Upload) load(checksum []byte) (*View, error) {
 	if u.received != u.size {
 		return nil, fmt.Errorf("restore: only %d of %d bytes received; start the restore again", u.received, u.size)
 	}
-	hash, src := sha256.New(), make([]io.Reader, len(u.chunks))
-	for i, chunk := range u.chunks {
+	hash := sha256.New()
+	for _, chunk := range u.chunks {
 		hash.Write(chunk)
-		src[i] = bytes.NewReader(chunk)
 	}
 	if !bytes.Equal(hash.Sum(nil), checksum) {
 		return nil, errors.New("restore: checksum mismatch in the received data; start the restore again")
 	}
-	return LoadView(io.MultiReader(src...))
+	return LoadView(u.newReader())
+}
+
+// newReader returns a reader for the chunks received so far.
+func (u *Upload) newReader() io.Reader {
+	src := make([]io.Reader, len(u.chunks))
+	for i, chunk := range u.chunks {
+		src[i] = bytes.NewReader(chunk)
+	}
+	return io.MultiReader(src...)
 }
 
 // restore applies c as the log entry at index. A commit discards the upload whether or

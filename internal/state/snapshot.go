@@ -3,9 +3,11 @@ package state
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"praetor/catalog"
 	"praetor/internal/acl"
@@ -26,13 +28,15 @@ import (
 // Version 3 adds the View's Level and IndexOffset after the configuration. It is
 // written only if one of them is set, so that servers of the first release can load
 // every state that they understand. Version 4 adds tokens and policies at the end, and
-// is written only if there are any.
+// is written only if there are any. Version 5 adds the History after them, and is
+// written only once it has started.
 const (
-	viewMagic            = "praetor"
-	viewVersion          = 2
-	viewVersionWithLevel = 3
-	viewVersionWithACL   = 4
-	maxViewHeaderSize    = 128
+	viewMagic              = "praetor"
+	viewVersion            = 2
+	viewVersionWithLevel   = 3
+	viewVersionWithACL     = 4
+	viewVersionWithHistory = 5
+	maxViewHeaderSize      = 128
 )
 
 // SaveView writes v to w.
@@ -43,6 +47,9 @@ func SaveView(w io.Writer, v *View) error {
 	}
 	if v.ACL.WasModified() {
 		version = viewVersionWithACL
+	}
+	if v.History.Recording() {
+		version = viewVersionWithHistory
 	}
 	header := append([]byte(viewMagic), version)
 	header = wire.AppendUvarint(header, v.Index)
@@ -58,7 +65,10 @@ func SaveView(w io.Writer, v *View) error {
 	}
 	err := errors.Join(v.KV.Save(w), v.Catalog.Save(w), v.Upload.save(w))
 	if err == nil && version >= viewVersionWithACL {
-		err = v.ACL.Save(w)
+		err = cmp.Or(v.ACL, acl.New()).Save(w)
+	}
+	if err == nil && version >= viewVersionWithHistory {
+		err = v.History.save(w)
 	}
 	return err
 }
@@ -66,11 +76,35 @@ func SaveView(w io.Writer, v *View) error {
 // SaveState saves v as a backup for operators. Unlike SaveView, it omits restores in
 // progress and the Level, which describes the log rather than the state. This lets
 // clusters on an older release restore the backup too.
+//
+// For the same reason, a backup never has version 5: an older 'praetor snapshot save'
+// would reject it. The history takes the place of the upload instead, under the ID
+// historyUploadID. Every release reads that section of a backup, and then ignores it.
 func SaveState(w io.Writer, v *View) error {
 	exported := *v
 	exported.Upload, exported.Backup, exported.Level = nil, nil, 0
 	exported.Index, exported.IndexOffset = v.ClientIndex(), 0 // a restore needs only client-visible indexes
+	if exported.History = nil; v.History.Recording() {
+		var saved bytes.Buffer
+		v.History.save(&saved) // writes to a buffer never fail
+		exported.Upload = &Upload{ID: historyUploadID, size: uint64(saved.Len()), chunks: slices.Collect(slices.Chunk(saved.Bytes(), MaxRestoreChunk))}
+	}
 	return SaveView(w, &exported)
+}
+
+// historyUploadID marks the upload of a backup as a History in the format of version 5.
+// Its bytes are "history" and the version. The IDs of real uploads are random.
+const historyUploadID = 0x686973746f727905
+
+// unpackHistory moves the history of a backup from v.Upload to v.History. If it is
+// unreadable, it stays in v.Upload: failing would make this server reject a backup that
+// older servers restore.
+func (v *View) unpackHistory() {
+	if u := v.Upload; u != nil && u.ID == historyUploadID {
+		if h, err := loadHistory(u.newReader()); err == nil {
+			v.History, v.Upload = h, nil
+		}
+	}
 }
 
 // save writes u, or an empty upload if u is nil.
@@ -143,6 +177,12 @@ func loadView(r io.Reader, keyIndex uint64) (*View, error) {
 	} else if v.ACL, err = acl.Load(src); err != nil {
 		return nil, err
 	}
+	if version < viewVersionWithHistory {
+		v.History = newHistory()
+		v.unpackHistory()
+	} else if v.History, err = loadHistory(src); err != nil {
+		return nil, err
+	}
 	if _, err := src.ReadByte(); err != io.EOF {
 		return nil, errors.New("server: load snapshot: unexpected data after the end")
 	}
@@ -158,6 +198,9 @@ func CheckState(state io.Reader) error { return CheckStateFor(state, NewestLevel
 // level.
 func CheckStateFor(state io.Reader, level Level) error {
 	_, version, err := readViewHeader(state)
+	if err == nil && version >= viewVersionWithHistory && level < HistoryLevel {
+		return errors.New("the snapshot is a server's own file, in a format that this cluster does not use yet; upgrade all servers and enable history on them, or restore a file from 'praetor snapshot save'")
+	}
 	if err == nil && version >= viewVersionWithACL && level < ACLLevel {
 		return errors.New("the snapshot contains tokens and policies, which one of the servers is too old to support; upgrade that server first")
 	}
@@ -178,8 +221,8 @@ func readViewHeader(src io.Reader) (v *View, version byte, err error) {
 	}
 	r := wire.NewReader(header[len(viewMagic):])
 	version = r.Byte()
-	if version < 1 || version > viewVersionWithACL {
-		return nil, 0, fmt.Errorf("%w: snapshot version is %d, but this server supports 1 to %d; upgrade the server", wire.ErrNewer, version, viewVersionWithACL)
+	if version < 1 || version > viewVersionWithHistory {
+		return nil, 0, fmt.Errorf("%w: snapshot version is %d, but this server supports 1 to %d; upgrade the server", wire.ErrNewer, version, viewVersionWithHistory)
 	}
 	v = &View{Index: r.Uvarint()}
 	if version >= 2 {

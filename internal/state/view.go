@@ -17,6 +17,7 @@ type View struct {
 	Catalog     *catalog.State
 	ACL         *acl.State // never nil in a server's View
 	Autopilot   Autopilot  // zero if it was never set; read it with AutopilotConfig
+	History     *History   // never nil in a server's View
 
 	Upload *Upload // restore in progress using the first release's protocol, or nil
 	Backup *Backup // restore in progress, or nil
@@ -32,4 +33,5 @@ func (v *View) WakeAll() {
 	v.KV.WakeAll()
 	v.Catalog.WakeAll()
 	v.ACL.WakeAll()
+	v.History.wakeAll()
 }

@@ -78,6 +78,9 @@ func (c *logChecker) recordApplied(a Agent, e raft.Entry, v *state.View) {
 	known := c.clusters.of(c.disks.clusterOf(a))
 	if int(e.Index) > len(*known) {
 		*known = append(*known, committedEntry{e, a.Host()})
+		if e.Kind == raft.EntryCommand {
+			e.Data, _, _ = state.Unstamp(e.Data) // observers look for the commands that clients sent
+		}
 		for _, o := range c.observers.committed {
 			o.Committed(a, e, v)
 		}

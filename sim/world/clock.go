@@ -34,6 +34,13 @@ func (c clock) toLocal(worldTime time.Duration) time.Duration {
 	return c.offset + time.Duration(d+d/fault.Million*int64(c.drift)+d%fault.Million*int64(c.drift)/fault.Million)
 }
 
+// epoch is the date at which every simulation starts.
+var epoch = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
+
+// wallClock returns the date at which the process's clock reads local. It is wrong by the
+// clock's offset and drift.
+func (p *process) wallClock(local time.Duration) time.Time { return epoch.Add(p.clock.start + local) }
+
 // toWorld returns the earliest world time at which the clock reads at least local.
 func (c clock) toWorld(local time.Duration) time.Duration {
 	if local >= never {

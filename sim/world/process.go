@@ -130,8 +130,9 @@ func (p *process) config() server.Config {
 	c := server.Config{
 		ID: h.id, Name: h.name, Datacenter: h.datacenter(), Addr: h.address(), Build: "sim",
 		Bootstrap: h.spec.bootstrap, Expect: h.spec.bootstrapExpect, HoldBootstrap: true,
-		Gossip: p.gossipConfig(),
-		Rand:   kernel.Stream(h.world.seed, fmt.Sprintf("server %s %d", h.name, p.generation)),
+		WallClock: p.wallClock,
+		Gossip:    p.gossipConfig(),
+		Rand:      kernel.Stream(h.world.seed, fmt.Sprintf("server %s %d", h.name, p.generation)),
 		Trace: func(e server.TraceEvent) {
 			if e.Gossip != nil {
 				h.world.check.Traced(h, e.Gossip)

@@ -30,6 +30,7 @@ type Config struct {
 	Leave       Leave
 	Raft        Raft
 	Autopilot   Autopilot `key:"autopilot"`
+	History     History   `key:"history."`
 	AutoReload  bool      `key:"auto_reload_config"` // reload when the configuration files or the TLS files change
 	DNS         DNS
 	HTTP        HTTP

@@ -90,6 +90,7 @@ func (b *builder) keys() table {
 		"raft_trailing_logs":      number(&b.Raft.TrailingLogs, 1, 1<<31-1),
 
 		"autopilot":          b.autopilot(),
+		"history":            b.history(),
 		"auto_reload_config": boolean(&b.AutoReload),
 
 		"performance":     object(b.performanceKeys()),

@@ -155,6 +155,7 @@ func defaults() *builder {
 				ReapAfterLAN: swim.DefaultLAN().ReapAfter, ReapAfterWAN: swim.DefaultWAN().ReapAfter,
 			},
 			Autopilot: defaultAutopilot(),
+			History:   defaultHistory(),
 			Encrypt:   Encrypt{VerifyIncoming: true, VerifyOutgoing: true},
 			GossipLAN: gossipOf(swim.DefaultLAN()), GossipWAN: gossipOf(swim.DefaultWAN()),
 			Raft: Raft{
