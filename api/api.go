@@ -43,6 +43,9 @@ type Config struct {
 	DiscoveryMaxStale time.Duration
 	// MetricsHost is the host name to include in gauge names, or empty for none.
 	MetricsHost string
+	// MetricName maps the name of a metric to the name under which it is reported, or to
+	// "" to omit it. If nil, all metrics are reported under their own names.
+	MetricName func(name string) string
 	// NoCache disables the cache. ?cached is still accepted but has no effect.
 	NoCache bool
 	// ServersLostAt returns the time since which a client agent has known no live
@@ -110,6 +113,9 @@ func New(cfg Config) *API {
 	if cfg.Jitter == nil {
 		cfg.Jitter = entropy.Source{}.Duration
 	}
+	if cfg.MetricName == nil {
+		cfg.MetricName = func(name string) string { return name }
+	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
@@ -155,6 +161,9 @@ func (a *API) serveAudience(from audience, w http.ResponseWriter, r *http.Reques
 	}
 	c := &call{w: w, r: a.addAgentInfo(r), pathArg: rest, isDiscovery: isDiscoveryPath(route.path), forwardable: route.forwardable()}
 	status := a.serve(c, route)
+	if status >= http.StatusInternalServerError && r.Context().Err() == context.Canceled {
+		status = statusCanceled
+	}
 	route.stats.forMethod(r.Method).record(status, a.cfg.Now().Sub(start), c.waited)
 }
 

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -185,9 +186,17 @@ func TestMetricsCountRequests(t *testing.T) {
 consul_http_blocking_queries 0
 # TYPE consul_raft_applied_index gauge
 consul_raft_applied_index 10
+# TYPE consul_rpc_queries_blocking gauge
+consul_rpc_queries_blocking 0
 # TYPE consul_http_requests counter
 consul_http_requests{method="GET",path="v1.agent.metrics",status="200"} 1
 consul_http_requests{method="GET",path="v1.kv._",status="404"} 2
+# TYPE consul_rpc_query counter
+consul_rpc_query 2
+# TYPE consul_rpc_request counter
+consul_rpc_request 2
+# TYPE consul_rpc_request_error counter
+consul_rpc_request_error 0
 # TYPE consul_api_http summary
 consul_api_http{method="GET",path="v1.agent.metrics",quantile="0.5"} 2
 consul_api_http{method="GET",path="v1.agent.metrics",quantile="0.9"} 2
@@ -200,7 +209,8 @@ consul_api_http{method="GET",path="v1.kv._",quantile="0.99"} 1
 consul_api_http_sum{method="GET",path="v1.kv._"} 2
 consul_api_http_count{method="GET",path="v1.kv._"} 2
 `
-	if got := get(a, "/v1/agent/metrics?format=prometheus"); got != want {
+	help := regexp.MustCompile(`# HELP .*\n`)
+	if got := help.ReplaceAllString(get(a, "/v1/agent/metrics?format=prometheus"), ""); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 	r := httptest.NewRequest("GET", "/v1/agent/metrics", nil)

@@ -342,6 +342,10 @@ type Usage struct {
 // ServersService is the service name under which the servers are registered.
 const ServersService = "consul"
 
+// InstanceCount returns the number of instances of a service without visiting them. The
+// service name is case-insensitive.
+func (s *State) InstanceCount(service string) int { return s.instances.count(foldName(service)) }
+
 // Usage counts the catalog's contents without visiting them.
 func (s *State) Usage() Usage {
 	u := Usage{

@@ -49,9 +49,10 @@ type Server struct {
 	connSlots      semaphore // TCP connections
 	asyncSlots     semaphore // TCP queries for other zones, served concurrently
 	offers         offerSet  // TCP retries offered to UDP clients
-	// Statistics; see Shed and Times.
-	shed      atomic.Uint64
-	latencies metric.Distribution
+	// Statistics; see Shed, Times and PTRTimes.
+	shed         atomic.Uint64
+	latencies    metric.Distribution
+	ptrLatencies metric.Distribution
 
 	udp     *dns.Server
 	tcp     net.Listener
@@ -148,6 +149,9 @@ func (s *Server) limitRecursions(exchange Exchange) Exchange {
 // of the Limits.
 func (s *Server) Times() *metric.Distribution { return &s.latencies }
 
+// PTRTimes is like Times but covers only reverse lookups.
+func (s *Server) PTRTimes() *metric.Distribution { return &s.ptrLatencies }
+
 // Start listens on addr ("host:port") over UDP and TCP, and serves until
 // Shutdown. Port 0 means any port that is free for both.
 func (s *Server) Start(addr string) error {
@@ -225,6 +229,9 @@ func (s *Server) handleQuery(q *dns.Msg, t Transport, from netip.Addr) *dns.Msg 
 	}
 	defer s.querySlots.release()
 	defer s.latencies.AddSince(time.Now())
+	if len(q.Question) > 0 && q.Question[0].Qtype == dns.TypePTR {
+		defer s.ptrLatencies.AddSince(time.Now())
+	}
 	ctx, cancel := context.WithTimeout(s.stopped, s.limits.Time)
 	defer cancel()
 	return s.handler.Load().ReplyTo(ctx, s.rngs.next(), q, t, from)

@@ -98,14 +98,12 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	// others until systemd kills it.
 	notifier.notify(log, systemdReady)
 	initialWatches.Do(func() { watches.update(cfg.Watches) })
-	if cfg.Statsd.Address != "" {
+	for _, sink := range statsdSinks(cfg.Telemetry, cfg.Node.Name) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		ticker := time.NewTicker(statsdInterval)
-		defer ticker.Stop()
 		clientConfig := apiPipe.clientConfig()
 		clientConfig.Token = a.InternalToken()
-		go reportToStatsd(ctx, cfg.Statsd, cfg.Node.Name, clientConfig, ticker.C, log)
+		go sink.run(ctx, clientConfig, time.Tick(statsdInterval), log)
 	}
 	return supervise(ctx, cfg, files, a, notifier, log, signals, stderr)
 }

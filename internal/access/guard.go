@@ -13,6 +13,7 @@ import (
 
 	"praetor/internal/acl"
 	"praetor/internal/lib/entropy"
+	"praetor/internal/lib/metric"
 	"praetor/internal/lib/network"
 	"praetor/internal/lib/radix"
 	"praetor/internal/state"
@@ -59,6 +60,8 @@ type Guard struct {
 	// InternalSecret is the secret for the agent's requests to itself. It has the
 	// permissions of the recovery token.
 	InternalSecret string
+	// ResolveTime records how long it takes to resolve a token.
+	ResolveTime metric.Distribution
 
 	started       time.Time
 	caughtUpAt    atomic.Int64 // uptime at the start of the last successful CatchUp; 0 if none
@@ -167,6 +170,7 @@ func (g *Guard) newCaller(c Credential, id acl.Identity, err error) (*acl.Caller
 // identify resolves a secret in a datacenter and returns its identity and the age of
 // that data.
 func (g *Guard) identify(ctx context.Context, secret, datacenter string, w *radix.Waiter) (acl.Identity, time.Duration, error) {
+	defer g.ResolveTime.AddSince(time.Now())
 	switch {
 	case secret == "allow" || secret == "deny" || secret == "manage":
 		return acl.Identity{}, 0, errRootACL

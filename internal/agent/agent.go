@@ -68,6 +68,7 @@ type Agent struct {
 	opts        Options
 	log         *slog.Logger
 	logStream   *telemetry.LogStream // streams the log to HTTP clients
+	hostMetrics telemetry.HostMetrics
 	nodeID      string
 	data        *dataDir      // nil if nothing is stored on disk
 	gossipGuard *gossip.Guard // encrypts gossip
@@ -253,7 +254,8 @@ func (a *Agent) newAPI(ctx context.Context, guard *access.Guard) *api.API {
 		DiscoveryMaxStale: a.cfg.HTTP.DiscoveryMaxStale, NoCache: !a.cfg.HTTP.UseCache, Context: ctx,
 		Gossip: a.gossipMembers, Cluster: a.clusterView, Access: guard, Jitter: a.opts.Rand.Duration, Seed: a.opts.Rand.Seed,
 	}
-	if !a.cfg.Statsd.NoHostname {
+	c.MetricName = a.metricName
+	if !a.cfg.Telemetry.NoHostname {
 		c.MetricsHost, _ = os.Hostname()
 	}
 	if a.server != nil {

@@ -5,6 +5,10 @@ import (
 	"time"
 
 	"praetor/api"
+	"praetor/internal/agent/gossip"
+	"praetor/internal/agent/telemetry"
+	"praetor/internal/metricname"
+	"praetor/swim"
 )
 
 // serverHealthTimeout limits how long metrics collection waits for the leader to report
@@ -30,6 +34,9 @@ func (a agentAPI) addClusterMetrics(m *api.Metrics) {
 		gauge("consul.state.services", u.Services)
 		gauge("consul.state.service_instances", u.Instances)
 		gauge("consul.state.kv_entries", v.KV.Len())
+		if a.server.driver.core.Status().Leader != "" { // an isolated server would report failures that have ended
+			m.Gauges = append(m.Gauges, telemetry.HealthGauges(v.Catalog)...)
+		}
 	}
 
 	if !a.server.driver.core.Status().Leading {
@@ -54,4 +61,36 @@ func (a agentAPI) addForwardingMetrics(m *api.Metrics) {
 		sent, failed = a.client.servers.Requests()
 	}
 	m.Counters = append(m.Counters, api.Count("consul.client.rpc", sent, nil), api.Count("consul.client.rpc.failed", failed, nil))
+}
+
+// addPoolMetrics adds the metrics of a gossip pool, including those that Consul's Serf
+// and memberlist libraries report.
+func addPoolMetrics(m *api.Metrics, p *gossip.Pool, name string) {
+	st, err := p.Stats(context.Background())
+	if err != nil {
+		return // the agent is stopping
+	}
+	counts := p.Counts()
+	pool, network := map[string]string{"pool": name}, map[string]string{"network": name}
+	m.Gauges = append(m.Gauges, telemetry.GossipGauges(name, st, p.Guard.Dropped())...)
+	m.Gauges = append(m.Gauges,
+		api.Gauge{Name: "consul.gossip.members", Value: float64(counts.All), Labels: pool},
+		api.Gauge{Name: "consul.gossip.members_alive", Value: float64(counts.Live), Labels: pool},
+		api.Gauge{Name: "consul.memberlist.health.score", Value: float64(st.Health), Labels: network})
+	m.Counters = append(m.Counters,
+		api.Count("consul.serf.member.join", p.EventCounts[swim.Joined].Load(), network),
+		api.Count("consul.serf.member.failed", p.EventCounts[swim.Failed].Load(), network),
+		api.Count("consul.serf.member.left", p.EventCounts[swim.Departed].Load(), network),
+		api.Count("consul.serf.member.update", p.EventCounts[swim.Updated].Load(), network),
+		api.Count("consul.serf.events", st.Events.Fired+st.Events.Heard, network),
+		api.Count("consul.memberlist.msg.suspect", st.Suspicions, network),
+		api.Count("consul.memberlist.msg.dead", st.Failed, network),
+		api.Count("consul.memberlist.tcp.connect", st.Traffic.Streams, network))
+	m.Samples = append(m.Samples, api.Times("consul.memberlist.gossip", &p.SendTime, network))
+}
+
+// metricName returns the name under which a metric is reported, or "" if it is filtered out.
+func (a *Agent) metricName(name string) string {
+	t := a.currentConfig().Telemetry
+	return metricname.Rules{Prefix: t.Prefix, Filters: t.Filters, Default: t.FilterDefault}.Apply(name)
 }

@@ -108,7 +108,7 @@ func (d *disk) runBatch(jobs []diskqueue.Job) error {
 	if err := d.log.Sync(); err != nil {
 		return err
 	}
-	d.metrics.AppendTime.AddSince(start)
+	d.metrics.RecordAppend(start)
 	d.persisted(batch.LastWrite)
 	return nil
 }

@@ -54,6 +54,7 @@ func newDriver(s *server.Server, lan *gossip.Pool, fail func(error), log *slog.L
 	}
 	d.Tick, d.Deadline, d.Flush, d.HoldUntil = s.Tick, s.Deadline, d.applyEffects, d.holdWritesUntil
 	d.suspend.reset(d.WallAndMonotonic())
+	s.SetStopwatches(d.metrics.Stopwatches())
 	return d
 }
 

@@ -23,17 +23,24 @@ import (
 
 // Metrics implements api.Agent.
 func (a agentAPI) Metrics() api.Metrics {
-	m := api.Metrics{Gauges: telemetry.RuntimeGauges()}
+	m := telemetry.RuntimeMetrics()
+	telemetry.AddProcessMetrics(&m)
+	if a.cfg.Telemetry.HostMetrics {
+		m.Gauges = append(m.Gauges, a.hostMetrics.Gauges(a.cfg.Storage.Dir)...)
+	}
+	if a.aclGuard != nil {
+		m.Samples = append(m.Samples, api.Times("consul.acl.ResolveToken", &a.aclGuard.ResolveTime, nil))
+	}
 	gauge := func(name string, v float64) { m.Gauges = append(m.Gauges, api.Gauge{Name: name, Value: v}) }
 	gauge("consul.members", float64(len(a.lan.Members())))
 	gauge("consul.monitor.listeners", float64(len(a.logStream.Listeners())))
-	m.Gauges = append(m.Gauges, poolGauges(a.lan, "lan")...)
+	addPoolMetrics(&m, a.lan, "lan")
 	if a.inWAN() {
-		m.Gauges = append(m.Gauges, poolGauges(a.server.wan, "wan")...)
+		addPoolMetrics(&m, a.server.wan, "wan")
 	}
 	for i, s := range a.dns {
 		labels := map[string]string{"address": a.cfg.DNSListen()[i].String()}
-		m.Samples = append(m.Samples, api.Times("consul.dns.domain_query", s.Times(), labels))
+		m.Samples = append(m.Samples, api.Times("consul.dns.domain_query", s.Times(), labels), api.Times("consul.dns.ptr_query", s.PTRTimes(), labels))
 		m.Counters = append(m.Counters, api.Count("consul.dns.shed", s.Shed(), labels))
 	}
 	a.lookups.AddMetrics(&m)
@@ -58,18 +65,6 @@ func (a agentAPI) Metrics() api.Metrics {
 	a.server.driver.metrics.Report(&m)
 	a.server.datacenters.addMetrics(&m)
 	return m
-}
-
-func poolGauges(p *gossip.Pool, name string) []api.Gauge {
-	st, err := p.Stats(context.Background())
-	if err != nil {
-		return nil // the agent is stopping
-	}
-	counts := p.Counts()
-	pool := map[string]string{"pool": name}
-	return append(telemetry.GossipGauges(name, st, p.Guard.Dropped()),
-		api.Gauge{Name: "consul.gossip.members", Value: float64(counts.All), Labels: pool},
-		api.Gauge{Name: "consul.gossip.members_alive", Value: float64(counts.Live), Labels: pool})
 }
 
 // Self implements api.Agent.

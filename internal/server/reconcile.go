@@ -50,6 +50,8 @@ func (s *Server) reconcileMembers(now time.Duration) {
 	if len(d.dirty) == 0 {
 		return // the common case
 	}
+	s.stopwatches.Reconcile.set(true)
+	defer s.stopwatches.Reconcile.set(false)
 	s.checkIsolation(now)
 	applied := raft.Index(s.machine.View.Index)
 	for _, name := range slices.Sorted(maps.Keys(d.dirty)) {

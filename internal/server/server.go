@@ -74,6 +74,8 @@ type Server struct {
 	view       atomic.Pointer[state.View]
 	leaseUntil atomic.Int64 // lease expiry in nanoseconds; the View is current until then
 	status     atomic.Pointer[Status]
+
+	stopwatches Stopwatches
 }
 
 // leadership is the part of Raft's state that writes and duties depend on.
@@ -308,7 +310,9 @@ func (s *Server) apply(now time.Duration, entries []raft.Entry) {
 	}
 	oldLevel := s.machine.View.Level
 	batch := entries[:min(len(entries), maxApplyBatch)]
+	s.stopwatches.Apply.set(true)
 	results, notify, err := s.machine.Apply(s.stateEntries(batch))
+	s.stopwatches.Apply.set(false)
 	if err != nil {
 		s.out.Fatal = err
 		return

@@ -27,7 +27,7 @@ const (
 	KindAdmin CommandKind = 128
 )
 
-// CommandName classifies a command for metrics as "kvs", "catalog", "txn" or
+// CommandName classifies a command for metrics as "kvs", "catalog", "txn", "acl" or
 // "operator". It returns "other" if cmd is not a valid command.
 func CommandName(cmd []byte) string {
 	kind, _, err := SplitCommand(cmd, NewestLevel)
@@ -41,7 +41,9 @@ func CommandName(cmd []byte) string {
 		return "catalog"
 	case KindTxn:
 		return "txn"
-	case kindAutopilot, kindRestore, kindBackup, kindACL, kindHistory, KindAdmin:
+	case kindACL:
+		return "acl"
+	case kindAutopilot, kindRestore, kindBackup, kindHistory, KindAdmin:
 		return "operator"
 	}
 	return "other"

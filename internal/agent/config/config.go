@@ -38,8 +38,8 @@ type Config struct {
 	Checks      Checks
 	Log         Log
 	Definitions Definitions
-	Watches     []Watch `key:"watches"`
-	Statsd      Statsd  `key:"telemetry."`
+	Watches     []Watch   `key:"watches"`
+	Telemetry   Telemetry `key:"telemetry."`
 }
 
 // Node identifies the agent.
@@ -274,12 +274,18 @@ type Log struct {
 // LevelTrace is the level below debug that Consul calls trace.
 const LevelTrace = slog.LevelDebug - 4
 
-// Statsd configures sending metrics to statsd.
-type Statsd struct {
-	Address    string `key:"statsd_address"`   // UDP host:port; "" disables statsd
-	Tags       bool   `key:"dogstatsd_addr"`   // the server is DogStatsD and accepts tags
-	Prefix     string `key:"metrics_prefix"`   // prepended to all metric names
-	NoHostname bool   `key:"disable_hostname"` // omit the node name from gauge names
+// Telemetry configures the names of metrics and where they are sent. An empty address
+// disables its sink.
+type Telemetry struct {
+	Statsd        string   `key:"statsd_address"`   // UDP host:port
+	Statsite      string   `key:"statsite_address"` // TCP host:port
+	DogStatsd     string   `key:"dogstatsd_addr"`   // UDP host:port, or unix://PATH
+	DogStatsdTags []string `key:"dogstatsd_tags"`
+	Prefix        string   `key:"metrics_prefix"`   // replaces "consul" in metric names
+	NoHostname    bool     `key:"disable_hostname"` // omit the node name from gauge names
+	HostMetrics   bool     `key:"enable_host_metrics"`
+	Filters       []string `key:"prefix_filter"` // each starts with + or -
+	FilterDefault bool     `key:"filter_default"`
 }
 
 // Definitions holds the services and checks defined in files.

@@ -274,14 +274,35 @@ func (b *builder) socketKeys() table {
 
 func (b *builder) telemetryKeys() table {
 	t := table{
-		"statsd_address":   text(&b.Statsd.Address),
-		"dogstatsd_addr":   parsed(nil, func(s string) error { b.Statsd.Address, b.Statsd.Tags = s, s != ""; return nil }),
-		"metrics_prefix":   text(&b.Statsd.Prefix),
-		"disable_hostname": boolean(&b.Statsd.NoHostname),
+		"statsd_address":      text(&b.Telemetry.Statsd),
+		"statsite_address":    text(&b.Telemetry.Statsite),
+		"dogstatsd_addr":      text(&b.Telemetry.DogStatsd),
+		"dogstatsd_tags":      stringList(&b.Telemetry.DogStatsdTags),
+		"metrics_prefix":      text(&b.Telemetry.Prefix),
+		"disable_hostname":    boolean(&b.Telemetry.NoHostname),
+		"enable_host_metrics": boolean(&b.Telemetry.HostMetrics),
+		"filter_default":      boolean(&b.Telemetry.FilterDefault),
+		"prefix_filter": listOf(setting{form: "string", set: func(d *decoder, v *hcl.Value) {
+			switch {
+			case !isNull(v) && !d.expectKind(v, hcl.String):
+			case strings.HasPrefix(v.Text, "+"), strings.HasPrefix(v.Text, "-"):
+				b.Telemetry.Filters = append(b.Telemetry.Filters, v.Text)
+			default:
+				d.warn(v.Offset, "has no effect: a filter must start with + to allow metrics or - to block them")
+			}
+		}}),
+		"retry_failed_connection": {ignoredBecause: ignored.ignoredBecause, set: func(d *decoder, v *hcl.Value) {
+			retry := true
+			if boolean(&retry).set(d, v); !retry {
+				d.warn(v.Offset, "has no effect: an unreachable sink is always retried and never stops the agent")
+			}
+		}},
+		"prometheus_retention_time":         ignored,
+		"statsite_prefix":                   unsupported("use telemetry.metrics_prefix"),
+		"disable_compat_1.9":                ignored,
+		"disable_per_tenancy_usage_metrics": ignored,
 	}
 	for _, key := range []string{
-		"dogstatsd_tags", "statsite_address", "prefix_filter", "filter_default", "disable_compat_1.9", "disable_per_tenancy_usage_metrics",
-		"enable_host_metrics", "prometheus_retention_time", "retry_failed_connection", "statsite_prefix",
 		"circonus_api_token", "circonus_api_app", "circonus_api_url", "circonus_submission_interval",
 		"circonus_submission_url", "circonus_check_id", "circonus_check_force_metric_activation",
 		"circonus_check_instance_id", "circonus_check_search_tag", "circonus_check_display_name",

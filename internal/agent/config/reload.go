@@ -14,7 +14,7 @@ import (
 var reloadable = []string{
 	"node_meta", "log_level", "service", "services", "check", "checks", "watches", "tls", "acl.tokens",
 	"dns_config", "recursor", "recursors", "discard_check_output", "enable_debug",
-	"limits.http_max_conns_per_client", "limits.request_limits",
+	"limits.http_max_conns_per_client", "limits.request_limits", "telemetry.prefix_filter", "telemetry.filter_default",
 	"raft_snapshot_threshold", "raft_snapshot_interval", "raft_trailing_logs",
 	"performance.raft_multiplier", "raft election min", "raft election max",
 }

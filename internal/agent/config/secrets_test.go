@@ -21,6 +21,7 @@ var publicStringKeys = strings.Fields(`
 	method metrics_prefix mode name node_id node_meta node_name notes pid_file prefix primary_datacenter recursor
 	recursor_strategy recursors retry_join retry_join_wan serf_lan serf_lan_allowed_cidrs serf_wan
 	serf_wan_allowed_cidrs server_name service service_id service_ttl shell start_join start_join_wan state
+	dogstatsd_tags prefix_filter statsite_address
 	statsd_address status syslog_facility tag tagged_addresses tags tcp tls_cipher_suites tls_min_version
 	tls_server_name type udp ui_content_path ui_dir user
 `)

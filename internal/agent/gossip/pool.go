@@ -15,6 +15,7 @@ import (
 	"praetor/internal/agent/loop"
 	"praetor/internal/driver/join"
 	"praetor/internal/lib/entropy"
+	"praetor/internal/lib/metric"
 	"praetor/swim"
 	"praetor/swim/coordinate"
 )
@@ -37,6 +38,9 @@ type Pool struct {
 	port   *Port
 	log    *slog.Logger
 	events Events
+
+	SendTime    metric.Distribution              // time to send a batch of packets
+	EventCounts [swim.Conflict + 1]atomic.Uint64 // membership events by kind
 
 	// Pending joins, pings and leaves. Only the goroutine that runs Loop accesses them.
 	joins   map[netip.AddrPort][]chan error
@@ -166,7 +170,11 @@ func (p *Pool) Fire(ctx context.Context, event swim.UserEvent) (fired swim.UserE
 
 // ApplyEffects applies the effects that the membership core produced. It never blocks.
 func (p *Pool) ApplyEffects(e swim.Effects) {
-	p.port.Send(e.Packets)
+	if len(e.Packets) > 0 {
+		start := time.Now()
+		p.port.Send(e.Packets)
+		p.SendTime.AddSince(start)
+	}
 	p.port.StartStreams(context.Background(), e.Streams, p.handleStreamReply)
 	for _, j := range e.Joins {
 		for _, c := range p.joins[j.Addr] {
@@ -194,6 +202,7 @@ func (p *Pool) ApplyEffects(e swim.Effects) {
 func (p *Pool) handleEvents(events []swim.Event) {
 	for _, ev := range events {
 		m := ev.Member
+		p.EventCounts[ev.Kind].Add(1)
 		switch ev.Kind {
 		case swim.Joined:
 			p.log.Info("gossip: member joined", "member", m.Name, "addr", m.Addr)

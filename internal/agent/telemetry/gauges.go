@@ -3,18 +3,27 @@ package telemetry
 import (
 	"runtime"
 	"runtime/metrics"
+	"time"
 
 	"praetor/api"
+	"praetor/internal/lib/metric"
 	"praetor/swim"
 )
 
-// RuntimeGauges returns gauges for the Go runtime.
-func RuntimeGauges() []api.Gauge {
+// RuntimeMetrics returns the metrics of the Go runtime.
+func RuntimeMetrics() api.Metrics {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}} // bytes in use after the last garbage collection
 	metrics.Read(live)
-	return []api.Gauge{
+	var pauses metric.Distribution
+	for _, ns := range m.PauseNs[:min(int(m.NumGC), len(m.PauseNs))] {
+		pauses.Add(time.Duration(ns) / 1000) // api.Times reports milliseconds, and this metric is in seconds
+	}
+	gc := api.Times("go_gc_duration_seconds", &pauses, nil)
+	gc.Count, gc.Sum = uint64(m.NumGC), time.Duration(m.PauseTotalNs).Seconds()
+	threads, _ := runtime.ThreadCreateProfile(nil)
+	return api.Metrics{Samples: []api.Sample{gc}, Gauges: []api.Gauge{
 		{Name: "consul.runtime.num_goroutines", Value: float64(runtime.NumGoroutine())},
 		{Name: "consul.runtime.alloc_bytes", Value: float64(m.Alloc)},
 		{Name: "consul.runtime.live_bytes", Value: float64(live[0].Value.Uint64())},
@@ -24,7 +33,16 @@ func RuntimeGauges() []api.Gauge {
 		{Name: "consul.runtime.heap_objects", Value: float64(m.HeapObjects)},
 		{Name: "consul.runtime.total_gc_pause_ns", Value: float64(m.PauseTotalNs)},
 		{Name: "consul.runtime.total_gc_runs", Value: float64(m.NumGC)},
-	}
+		{Name: "go_goroutines", Value: float64(runtime.NumGoroutine())},
+		{Name: "go_threads", Value: float64(threads)},
+		{Name: "go_memstats_alloc_bytes", Value: float64(m.Alloc)},
+		{Name: "go_memstats_heap_alloc_bytes", Value: float64(m.HeapAlloc)},
+		{Name: "go_memstats_heap_inuse_bytes", Value: float64(m.HeapInuse)},
+		{Name: "go_memstats_heap_objects", Value: float64(m.HeapObjects)},
+		{Name: "go_memstats_next_gc_bytes", Value: float64(m.NextGC)},
+		{Name: "go_memstats_stack_inuse_bytes", Value: float64(m.StackInuse)},
+		{Name: "go_memstats_sys_bytes", Value: float64(m.Sys)},
+	}}
 }
 
 // GossipGauges returns the counters of a gossip pool, labeled with the pool's name.

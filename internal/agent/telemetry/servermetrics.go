@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"praetor/api"
+	"praetor/catalog"
 	"praetor/internal/lib/metric"
 	"praetor/internal/server"
 	"praetor/internal/state"
@@ -13,20 +14,26 @@ import (
 
 // ServerMetrics collects a server's write and Raft metrics.
 type ServerMetrics struct {
-	commits    metric.Distribution // write latency while this server was the leader
-	writes     writeTimes
-	AppendTime metric.Distribution // latency of one log append, including fsync
-	Entries    atomic.Uint64       // the number of entries written to the log on disk
+	commits       metric.Distribution // write latency while this server was the leader
+	writes        writeTimes
+	appends       metric.Distribution // latency of one log append, including fsync
+	leaderAppends metric.Distribution // the appends while this server was the leader
+	applies       metric.Distribution
+	reconciles    metric.Distribution
+	Entries       atomic.Uint64 // the number of entries written to the log on disk
 
 	roles         [raft.Leader + 1]atomic.Uint64 // transitions into each role
 	leaderChanges atomic.Uint64
+	leading       atomic.Bool
 
 	last *server.Status // accessed only on the server's event loop
 }
 
-// writeTimes holds write latencies by command type. The field names match the names
-// that state.CommandName returns.
-type writeTimes struct{ kvs, catalog, txn, operator, other metric.Distribution }
+// writeTimes holds write latencies by command type.
+type writeTimes struct {
+	kvs, catalog, txn, acl, operator, other metric.Distribution // by state.CommandName
+	register, deregister                    metric.Distribution // subsets of catalog
+}
 
 func (t *writeTimes) forCommand(name string) *metric.Distribution {
 	switch name {
@@ -36,6 +43,8 @@ func (t *writeTimes) forCommand(name string) *metric.Distribution {
 		return &t.catalog
 	case "txn":
 		return &t.txn
+	case "acl":
+		return &t.acl
 	case "operator":
 		return &t.operator
 	}
@@ -49,6 +58,39 @@ func (m *ServerMetrics) RecordWrite(cmd []byte, start time.Time, isLeader bool) 
 	if isLeader {
 		m.commits.Add(elapsed)
 	}
+	if kind, payload, _ := state.SplitCommand(cmd, state.NewestLevel); kind == state.KindCatalog && len(payload) > 1 {
+		switch catalog.Op(payload[1]) { // follows the version byte
+		case catalog.OpRegister:
+			m.writes.register.Add(elapsed)
+		case catalog.OpDeregister:
+			m.writes.deregister.Add(elapsed)
+		}
+	}
+}
+
+// RecordAppend records the latency of a completed log append.
+func (m *ServerMetrics) RecordAppend(start time.Time) {
+	elapsed := time.Since(start)
+	m.appends.Add(elapsed)
+	if m.leading.Load() {
+		m.leaderAppends.Add(elapsed)
+	}
+}
+
+// Stopwatches returns the stopwatches with which the server's core times its work.
+func (m *ServerMetrics) Stopwatches() server.Stopwatches {
+	return server.Stopwatches{Apply: stopwatch(&m.applies), Reconcile: stopwatch(&m.reconciles)}
+}
+
+func stopwatch(d *metric.Distribution) server.Stopwatch {
+	var start time.Time
+	return func(running bool) {
+		if running {
+			start = time.Now()
+		} else {
+			d.AddSince(start)
+		}
+	}
 }
 
 // RecordStatus counts the role and leader changes since the previous status. A Status
@@ -59,6 +101,7 @@ func (m *ServerMetrics) RecordStatus(status *server.Status) {
 		return
 	}
 	m.last = status
+	m.leading.Store(status.Leading)
 	if old == nil || old.Role != status.Role {
 		m.roles[status.Role].Add(1)
 	}
@@ -79,7 +122,13 @@ func (m *ServerMetrics) Report(dst *api.Metrics) {
 	count("consul.raft.leader.changes", m.leaderChanges.Load())
 	count("consul.raft.wal.entries_written", m.Entries.Load())
 	times("consul.raft.commitTime", &m.commits)
-	times("consul.raft.wal.append", &m.AppendTime)
+	times("consul.raft.wal.append", &m.appends)
+	times("consul.raft.leader.dispatchLog", &m.leaderAppends)
+	times("consul.raft.fsm.apply", &m.applies)
+	times("consul.leader.reconcile", &m.reconciles)
+	times("consul.catalog.register", &m.writes.register)
+	times("consul.catalog.deregister", &m.writes.deregister)
+	times("consul.acl.apply", &m.writes.acl)
 	times("consul.kvs.apply", &m.writes.kvs)
 	times("consul.catalog.apply", &m.writes.catalog)
 	times("consul.txn.apply", &m.writes.txn)

@@ -20,8 +20,8 @@ func TestStatsdSendsDeltas(t *testing.T) {
 		statsd Statsd
 		want   string
 	}{
-		{Statsd{Prefix: "x", Host: "web1"},
-			"x.web1.members:3|g x.http.requests.GET.a_b:2|c x.kvs.apply:5|ms|@0.5 / x.web1.members:3|g / x.web1.members:3|g x.http.requests.GET.a_b:4|c x.kvs.apply:1|ms|@0.25"},
+		{Statsd{Prefix: "consul", Host: "web1"},
+			"consul.web1.members:3|g consul.http.requests.GET.a_b:2|c consul.kvs.apply:5|ms|@0.5 / consul.web1.members:3|g / consul.web1.members:3|g consul.http.requests.GET.a_b:4|c consul.kvs.apply:1|ms|@0.25"},
 		{Statsd{Prefix: "consul", Tags: true},
 			"consul.members:3|g consul.http.requests:2|c|#method:GET,path:a:b consul.kvs.apply:5|ms|@0.5 / consul.members:3|g / consul.members:3|g consul.http.requests:4|c|#method:GET,path:a:b consul.kvs.apply:1|ms|@0.25"},
 	} {
@@ -31,6 +31,28 @@ func TestStatsdSendsDeltas(t *testing.T) {
 		}
 		if got := strings.Join(got, " / "); got != test.want {
 			t.Errorf("got  %s\nwant %s", got, test.want)
+		}
+	}
+}
+
+func TestStatsdGauges(t *testing.T) {
+	failing := api.Gauge{Name: "shop.health.node.checks", Value: 1, Labels: map[string]string{"node": "a|b,c\n"}}
+	plain, tagged := &Statsd{Prefix: "shop", Host: "h"}, &Statsd{Prefix: "shop", Tags: true, GlobalTags: []string{"env:prod"}}
+	for _, step := range []struct {
+		statsd *Statsd
+		gauge  api.Gauge
+		want   string
+	}{
+		{plain, api.Gauge{Name: "shop.big", Value: 25e6}, "shop.h.big:25000000|g"},
+		{plain, api.Gauge{Name: "shop.expiry", Value: -5}, "shop.h.expiry:0|g shop.h.expiry:-5|g"},
+		{plain, api.Gauge{Name: "shop.host1.runtime.sys_bytes"}, ""},
+		{&Statsd{Host: "h"}, api.Gauge{Name: "runtime.sys_bytes"}, "h.runtime.sys_bytes:0|g"},
+		{tagged, failing, "shop.health.node.checks:1|g|#env:prod,node:a_b_c_"},
+		{tagged, api.Gauge{Name: "shop.n"}, "shop.n:0|g|#env:prod shop.health.node.checks:0|g|#env:prod,node:a_b_c_"},
+		{tagged, api.Gauge{Name: "shop.n"}, "shop.n:0|g|#env:prod"},
+	} {
+		if got := strings.Join(step.statsd.Lines(api.Metrics{Gauges: []api.Gauge{step.gauge}}), " "); got != step.want {
+			t.Errorf("got  %s\nwant %s", got, step.want)
 		}
 	}
 }

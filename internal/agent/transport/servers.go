@@ -105,14 +105,15 @@ func (s *Servers) LostAt() time.Time {
 // others if that is necessary and safe.
 func (s *Servers) RoundTrip(req *http.Request) (resp *http.Response, err error) {
 	s.sent.Add(1)
-	defer func() {
-		if err != nil {
-			s.failed.Add(1)
-		}
-	}()
 	if req, err = bufferBody(req); err != nil {
 		return nil, err
 	}
+	defer func() {
+		// A caller that hangs up says nothing about the servers, but an expired deadline does.
+		if err != nil && req.Context().Err() != context.Canceled && !errors.As(err, new(bodyReadError)) {
+			s.failed.Add(1)
+		}
+	}()
 	s.mu.Lock()
 	list := s.list
 	s.mu.Unlock()

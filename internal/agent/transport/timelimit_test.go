@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/netip"
 	"strings"
@@ -148,4 +149,31 @@ func TestRequestsToUnreachableDatacenterAreLimited(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestOnlyUnansweredRequestsCountAsFailed(t *testing.T) {
+	for _, test := range []struct {
+		name       string
+		hangUp     bool
+		wantFailed uint64
+	}{{"the caller hangs up", true, 0}, {"the deadline expires", false, 1}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := NewServers(t.Context(), plainDialer, "dc1", 0, slog.New(slog.DiscardHandler))
+			s.transport = roundTripFunc(func(req *http.Request) (*http.Response, error) {
+				<-req.Context().Done()
+				return nil, req.Context().Err()
+			})
+			s.update([]swim.Member{{State: swim.Alive, Addr: netip.MustParseAddrPort("127.0.0.1:1"), Tags: roster.ServerTags("dc1", "1", 1)}}, "client")
+			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+			defer cancel()
+			if test.hangUp {
+				time.AfterFunc(100*time.Millisecond, cancel)
+			}
+			req, _ := http.NewRequestWithContext(ctx, "GET", "/v1/kv/a?index=7", nil)
+			_, err := s.RoundTrip(req)
+			if _, failed := s.Requests(); err == nil || failed != test.wantFailed {
+				t.Errorf("%s: got %v and %d failed requests, want an error and %d", test.name, err, failed, test.wantFailed)
+			}
+		})
+	}
 }
