@@ -225,6 +225,7 @@ func (s *secureServer) checkRoutes(listener string, via http.RoundTripper, hidde
 	for _, route := range routes {
 		isAPI := strings.HasPrefix(route.Path, "/v1/")
 		absent := slices.ContainsFunc(hidden, func(p string) bool { return strings.HasPrefix(route.Path, p) }) || hidden == nil && !isAPI
+		absent = absent && route.Path != "/v1/agent/status" // it describes the cluster, so agents forward it
 		tokens := []string{"", unprivilegedToken, unknownToken}
 		if absent {
 			tokens = append(tokens, rootToken)
