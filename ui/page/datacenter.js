@@ -2,8 +2,10 @@
 // link on the page preserves it. Switching datacenters reloads the page, so data from two
 // datacenters is never mixed.
 
-/** The datacenter in the URL, or "" for the agent's own datacenter. */
-export const selectedDC = typeof location === 'undefined' ? '' : new URLSearchParams(location.search).get('dc') ?? ''
+import {parse} from './route.js'
+
+/** The datacenter in the URL, or "" for the agent's own datacenter. A link from Consul's UI has it in the route. */
+export const selectedDC = typeof location === 'undefined' ? '' : parse(location.hash).dc ?? new URLSearchParams(location.search).get('dc') ?? ''
 
 /** Adds the dc parameter to an API path, unless the path already has one.
  * @param {string} path @param {string} [dc] */

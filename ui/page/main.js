@@ -4,7 +4,7 @@
 import {render} from './vendor/lit-html.js'
 import {app, tryOr} from './app.js'
 import {link, parse} from './route.js'
-import {datacenterURL} from './datacenter.js'
+import {datacenterURL, selectedDC} from './datacenter.js'
 import {frame} from './frame.js'
 import {listenForShortcuts} from './keys.js'
 import {Live} from './live.js'
@@ -29,7 +29,8 @@ app.setRenderer(() => {
 /** Shows the route in the URL. */
 function navigate() {
   const {page, id, query, dc} = (app.route = parse(location.hash))
-  if (dc) location.replace(datacenterURL(dc, link(page, id, query)))
+  if (dc === selectedDC) history.replaceState(null, '', datacenterURL(dc, link(page, id, query)))
+  else if (dc) location.replace(datacenterURL(dc, link(page, id, query)))
   app.draw()
 }
 addEventListener('hashchange', navigate)
@@ -39,3 +40,4 @@ setInterval(() => app.draw(), 10_000) // refresh relative times
 restoreTheme()
 listenForShortcuts()
 navigate()
+app.drawNow() // open the live connection without waiting for a frame
