@@ -139,7 +139,7 @@ func New(cfg Config) *API {
 	a.SetRates(cfg.Rates)
 	a.router = newRouter(a.statusRoutes(), a.kvRoutes(), a.sessionRoutes(), a.txnRoutes(), a.catalogRoutes(), a.overviewRoutes(), a.healthRoutes(), a.queryRoutes(),
 		a.agentRoutes(), a.diagnosisRoutes(), a.agentLogRoutes(), a.eventRoutes(), a.agentServiceRoutes(), a.agentCheckRoutes(),
-		a.agentHealthRoutes(), a.operatorRoutes(), a.usageRoutes(), a.autopilotRoutes(), a.keyringRoutes(), a.coordinateRoutes(), a.snapshotRoutes(), a.aclRoutes())
+		a.agentHealthRoutes(), a.operatorRoutes(), a.usageRoutes(), a.autopilotRoutes(), a.keyringRoutes(), a.coordinateRoutes(), a.snapshotRoutes(), a.historyRoutes(), a.aclRoutes())
 	a.cache = cache.New[string, *bufferedResponse](cfg.Context, cacheLimits, cfg.Jitter)
 	a.cache.ServersLostAt = cfg.ServersLostAt
 	return a

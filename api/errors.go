@@ -20,6 +20,7 @@ const (
 	kindDisabled                  // the request uses a disabled feature
 	kindTooLarge                  // the request body is too large
 	kindBusy                      // there are too many concurrent requests
+	kindConflict                  // a concurrent write invalidated the request
 )
 
 // Error is an error that the client can correct. Its message becomes the response body.
@@ -60,6 +61,8 @@ func statusOf(err error) int {
 			return http.StatusUnauthorized // as in Consul
 		case kindTooLarge:
 			return http.StatusRequestEntityTooLarge
+		case kindConflict:
+			return http.StatusConflict
 		case kindBusy:
 			return http.StatusTooManyRequests
 		}

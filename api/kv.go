@@ -87,7 +87,7 @@ func (a *API) kvPut(c *call) (any, error) {
 	if err := cmd.Validate(); err != nil {
 		return nil, Invalidf("%v", err)
 	}
-	res, err := a.cfg.Store.Write(c.r.Context(), state.KVCommand(cmd))
+	res, err := a.submit(c, state.KVCommand(cmd))
 	if err == nil && res.Err != "" {
 		err = errors.New(res.Err) // the session does not exist: 500, as in Consul
 	}

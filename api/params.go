@@ -44,6 +44,8 @@ var knownParams = map[string]paramType{
 	"replace-existing-checks": flag, "segment": text, "separator": text, "service": text, "sg": text, "tag": text,
 	"wan": flag,
 
+	"dry-run": flag, "no-history": flag, "since": text, "to": number,
+
 	"access": text, "as": text, "authmethod": text, "expanded": flag, "policy": text, "resource": text, "role": text, "servicename": text,
 
 	// These parameters are accepted everywhere, because they are harmless where they

@@ -91,6 +91,7 @@ const (
 )
 
 var setupRequests = []string{
+	"PUT history/tracked/app/",
 	`PUT catalog/register {"ID":"` + testNodeID + `","Node":"n1","Address":"10.0.0.1","Service":{"Service":"web"},"Checks":[{"Name":"up","ServiceID":"web","Status":"passing"},{"Name":"disk","Status":"passing"}]}`,
 	`PUT session/create {"NodeChecks":[]}`, `POST query {"Name":"q","Service":{"Service":"web"}}`, "PUT kv/app/x 1", "PUT event/fire/deploy",
 	`PUT agent/service/register {"ID":"w1","Name":"web"}`, `PUT agent/check/register {"Name":"disk","TTL":"1m"}`,
@@ -121,11 +122,17 @@ var requestsByPermission = map[string][]string{
 		"PUT acl/role/ {}", "DELETE acl/role/x", "PUT acl/auth-method/ {}", "DELETE acl/auth-method/x", "PUT acl/binding-rule/ {}", "DELETE acl/binding-rule/x"},
 
 	"key:read:app/x": {"GET kv/app/x", "GET kv/app/x?stale", "GET kv/?recurse => app/x", "GET kv/?keys => app/x", "GET kv/?keys&separator=/ => app/", "GET kv/?recurse&changes => app/x",
+		"GET history/kv/app/x", "GET history/kv/?recurse => app/x",
 		`PUT txn [{"KV":{"Verb":"get","Key":"app/x"}}] => app/x`, `PUT txn [{"KV":{"Verb":"get-tree"}}] => app/x`, `PUT txn [{"KV":{"Verb":"check-index","Key":"app/x"}}]`},
 	"key:read:none": {"GET kv/none"},
-	"key:write:app/x": {"PUT kv/app/x 2", "PUT kv/app/x?acquire=" + testSessionID, "DELETE kv/app/x",
+	"key:write:app/x": {"PUT kv/app/x 2", "PUT kv/app/x?acquire=" + testSessionID, "DELETE kv/app/x", "PUT history/revert/app/x?to=12",
 		`PUT txn?stale [{"KV":{"Verb":"set","Key":"app/x"}}]`, `PUT txn [{"KV":{"Verb":"check-not-exists","Key":"app/x"}}]`},
-	"key_prefix:write:app/": {"DELETE kv/app/?recurse", `PUT txn [{"KV":{"Verb":"delete-tree","Key":"app/"}}]`},
+	"key_prefix:write:app/": {"DELETE kv/app/?recurse", "PUT history/tracked/app/", "PUT history/revert/app/?recurse&dry-run&to=12",
+		`PUT txn [{"KV":{"Verb":"delete-tree","Key":"app/"}}]`},
+
+	"key:read:app/":                        {"GET history/tracked => app/"},
+	"key:write:app/x operator:write":       {"DELETE history/kv/app/x"},
+	"key_prefix:write:app/ operator:write": {"DELETE history/kv/app/?recurse", "DELETE history/tracked/app/"},
 
 	"node:read:n1": {"GET coordinate/node/n1", "GET agent/members => n1", "GET catalog/nodes => n1", "GET catalog/nodes?cached => n1", "GET coordinate/nodes => n1", "GET catalog/node/1111 => n1",
 		"GET health/node/n1 => disk", "GET agent/checks => disk", "GET internal/ui/nodes => n1", "GET internal/ui/gossip => n1", "GET agent/status => n1",
@@ -147,7 +154,8 @@ var requestsByPermission = map[string][]string{
 	"service:write:db node:write:n1":    {`PUT agent/service/register {"Name":"db","Check":{"CheckID":"_node_maintenance","TTL":"1m"}}`},
 	"service:write:web node:write:n1":   {`PUT catalog/register {"Node":"n1","SkipNodeUpdate":true,"Check":{"Name":"disk","ServiceID":"web"}}`},
 	"node:read:n1 service:read:web": {"GET catalog/service/web => web", "GET catalog/node/n1 => web", "GET catalog/node-services/n1 => web", "GET health/service/web => web",
-		"GET health/checks/web => web", "GET health/state/any => web", "GET internal/ui/services => web", "GET query/q/execute => 10.0.0.1"},
+		"GET health/checks/web => web", "GET health/state/any => web", "GET internal/ui/services => web", "GET query/q/execute => 10.0.0.1",
+		"GET history/health => web", "GET history/service/web => n1", "GET history/node/n1 => web"},
 
 	"session:read:n1":             {"GET session/info/" + testSessionID + " => n1", "GET session/node/n1 => n1", "GET session/list => n1"},
 	"session:write:n1":            {`PUT session/create {"NodeChecks":[]}`, "PUT session/renew/" + testSessionID, "PUT session/destroy/" + testSessionID},

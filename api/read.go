@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"praetor/internal/access"
 	"praetor/internal/driver/blocking"
 	"praetor/internal/lib/radix"
 	"praetor/internal/state"
@@ -234,10 +235,16 @@ func modeName(m state.ReadMode) string {
 	return "leader"
 }
 
+// submit appends a command to the log on behalf of the caller, whose accessor ID history
+// records as the writer.
+func (a *API) submit(c *call, cmd []byte) (state.Result, error) {
+	return a.cfg.Store.Write(access.WithWriter(c.r.Context(), c.caller), cmd)
+}
+
 // write appends a command to the log and reports whether its condition held. If the
 // state machine rejects the command, write returns an Invalidf error.
 func (a *API) write(c *call, cmd []byte) (bool, error) {
-	res, err := a.cfg.Store.Write(c.r.Context(), cmd)
+	res, err := a.submit(c, cmd)
 	if err != nil {
 		return false, err
 	}

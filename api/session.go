@@ -180,7 +180,7 @@ func (a *API) sessionCreate(c *call) (any, error) {
 	if err := cmd.Validate(); err != nil {
 		return nil, Invalidf("%v", err)
 	}
-	res, err := a.cfg.Store.Write(c.r.Context(), state.KVCommand(cmd))
+	res, err := a.submit(c, state.KVCommand(cmd))
 	if err != nil {
 		return nil, err
 	}

@@ -24,7 +24,7 @@ const snapshotPath = "/v1/snapshot"
 // snapshotRoutes returns the route that saves and restores the cluster's state.
 func (a *API) snapshotRoutes() []route {
 	return []route{{path: snapshotPath, audience: anyone, putDeletes: true, methods: []method{
-		{"GET", "format", aclWrite, a.snapshotSave},
+		{"GET", "format no-history", aclWrite, a.snapshotSave},
 		{"PUT", "", aclWrite, a.snapshotRestore},
 	}}}
 }
@@ -54,6 +54,9 @@ func (a *API) snapshotSave(c *call) (any, error) {
 			suffrage = 0
 		}
 		meta.Configuration.Servers = append(meta.Configuration.Servers, archive.Server{Suffrage: suffrage, ID: s.ID, Address: s.Address})
+	}
+	if c.params.flag("no-history") || c.params.text("format") == "1" { // older releases cannot read it
+		v = v.WithoutHistory()
 	}
 	a.setReadHeaders(c, v.ClientIndex())
 	return download(func(w io.Writer) error {
@@ -205,7 +208,7 @@ func (a *API) restore(c *call, u *upload) error {
 	defer cancel()
 	for {
 		before := a.cfg.Store.View()
-		switch res, err := a.cfg.Store.Write(c.r.Context(), u.commit(u.id, sum)); {
+		switch res, err := a.submit(c, u.commit(u.id, sum)); {
 		case err != nil:
 			return err
 		case res.Err != "":

@@ -104,7 +104,7 @@ func (a *API) txnWrite(c *call, ops []state.Operation) (any, error) {
 			a.warnIfAgentOwned(c, op.Row.Node.Node, "it will revert changes that are made only in the catalog")
 		}
 	}
-	res, err := a.cfg.Store.Write(c.r.Context(), state.TxnCommand(ops))
+	res, err := a.submit(c, state.TxnCommand(ops))
 	if err != nil {
 		return nil, err
 	}

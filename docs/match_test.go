@@ -93,6 +93,7 @@ var volatileValues = []struct {
 	{"dates in headers", regexp.MustCompile(`(Mon|Tue|Wed|Thu|Fri|Sat|Sun), \d\d [A-Z][a-z]{2} \d{4} \d\d:\d\d:\d\d GMT`), "TIME"},
 	{"durations", regexp.MustCompile(`\b(\d+h)?(\d+m)?\d+(\.\d+)?(ns|µs|us|ms|s|m|h)\b`), "DURATION"},
 	{"Raft indexes in JSON", regexp.MustCompile(`"(\w*Index)": ?\d+`), `"$1": N`},
+	{"Raft indexes in history", regexp.MustCompile(`(  index |Reverted .* to index |history of .* up to index | -to=| -unchanged-since=)\d+`), "${1}N"},
 	{"indexes, ages and lengths in headers", regexp.MustCompile(`^((?i:X-Consul-(Index|LastContact|Query-Backend-[a-z]+)|Content-Length|Age)): \d+`), "$1: N"},
 	{"DNS message ids", regexp.MustCompile(`\bid: \d+`), "id: N"},
 	{"process ids", regexp.MustCompile(`\bpid[ =:]+\d+`), "pid N"},

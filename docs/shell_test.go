@@ -38,6 +38,7 @@ type shell struct {
 	in           io.WriteCloser // bash's standard input
 	out          chan string    // bash's output lines; closed when it exits
 	ids          uuidMap        // UUIDs printed by earlier commands
+	revertTo     string         // the -to flag of the last undo command that was printed
 	agentStarted bool
 
 	pollTimeout time.Duration // how long to wait for output to match the page; 0 after the first timeout
@@ -130,6 +131,8 @@ func reserveLoopbackNet(t testing.TB) string {
 	return ""
 }
 
+var revertToFlag = regexp.MustCompile(` -to=\d+`)
+
 var pageAddr = regexp.MustCompile(`\b127\.0\.0\.(\d+)`)
 
 // toActual replaces the page's addresses and UUIDs with those of the test. toDocumented
@@ -137,6 +140,9 @@ var pageAddr = regexp.MustCompile(`\b127\.0\.0\.(\d+)`)
 // names.
 func (s *shell) toActual(text string) string {
 	text = s.ids.toActual(text)
+	if s.revertTo != "" && strings.HasPrefix(text, "praetor kv revert ") {
+		text = revertToFlag.ReplaceAllString(text, s.revertTo)
+	}
 	return pageAddr.ReplaceAllString(strings.ReplaceAll(text, "localhost", "127.0.0.1"), s.addrPrefix+"$1")
 }
 
@@ -154,6 +160,9 @@ func (s *shell) toDocumented(text string) string {
 func (s *shell) runCommand(c command, rewrite bool) ([]string, int, error) {
 	out, code, err := s.runWithRetry(c, rewrite)
 	s.ids.learn(c.output, out)
+	if to := revertToFlag.FindString(strings.Join(out, "\n")); to != "" {
+		s.revertTo = to
+	}
 	for i := range out {
 		out[i] = s.ids.toDocumented(out[i])
 	}
@@ -162,7 +171,7 @@ func (s *shell) runCommand(c command, rewrite bool) ([]string, int, error) {
 
 // readOnlyCommand matches commands that are safe to repeat, unless they also match
 // writeOrBlockingCurl.
-var readOnlyCommand = regexp.MustCompile(`^(curl|dig|praetor (members|catalog|info|version|validate|kv get)) `)
+var readOnlyCommand = regexp.MustCompile(`^(curl|dig|praetor (members|catalog|info|version|validate|status|history|kv get)) `)
 
 // writeOrBlockingCurl matches a curl command that writes data or makes a blocking
 // query.

@@ -82,12 +82,17 @@ func (s *Store) Put(key, value string) uint64 {
 	return res.Index
 }
 
-// Write implements api.Store: it applies one command as one log entry.
-func (s *Store) Write(_ context.Context, cmd []byte) (state.Result, error) {
+// Write implements api.Store: it applies one command as one log entry. History starts
+// with the first command that requires it, such as one that tracks a prefix, and its
+// clock stands still.
+func (s *Store) Write(ctx context.Context, cmd []byte) (state.Result, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.Fail != nil {
 		return state.Result{}, s.Fail
+	}
+	if max(s.View().Level, state.RequiredLevel([][]byte{cmd})) >= state.HistoryLevel && s.View().NeedsStamp(cmd, false) {
+		cmd = state.Stamp(cmd, time.Date(2030, 1, 2, 13, 0, 0, 0, time.UTC), state.Accessor(ctx))
 	}
 	view, res, notify, err := s.view.Load().Apply(cmd)
 	if err != nil {

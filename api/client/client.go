@@ -52,6 +52,7 @@ type Client struct {
 
 	Coordinate Coordinate
 	ACL        ACL
+	History    History
 
 	base   url.URL
 	header http.Header // sent with every request
@@ -87,7 +88,7 @@ func New(cfg Config) (*Client, error) {
 		c.http = http.DefaultClient
 	}
 	c.http = withSafeRedirects(c.http)
-	c.Query, c.ACL = Query{c}, newACL(c)
+	c.Query, c.ACL, c.History = Query{c}, newACL(c), History{c}
 	c.KV, c.Catalog, c.Health, c.Agent, c.Status = KV{c}, Catalog{c}, Health{c}, Agent{c}, Status{c}
 	c.Event, c.Session, c.Operator, c.Snapshot, c.Coordinate = Event{c}, Session{c}, Operator{c}, Snapshot{c}, Coordinate{c}
 	return c, nil

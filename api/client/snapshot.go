@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 )
 
 // Snapshot saves and restores archives of the entire cluster state. See package archive
@@ -16,8 +17,18 @@ type Snapshot struct{ c *Client }
 // respond with its local state, so no leader is required. After an error, w may contain
 // a partial archive. Verify an archive with archive.Read before relying on it.
 func (s Snapshot) Save(ctx context.Context, stale bool, w io.Writer) error {
+	return s.save(ctx, flagQuery("stale", stale), w)
+}
+
+// SaveWithoutHistory is like Save but leaves out health and key history, so that a
+// release without history can restore the archive.
+func (s Snapshot) SaveWithoutHistory(ctx context.Context, stale bool, w io.Writer) error {
+	return s.save(ctx, url.Values{"no-history": {""}, "stale": {strconv.FormatBool(stale)}}, w)
+}
+
+func (s Snapshot) save(ctx context.Context, query url.Values, w io.Writer) error {
 	const path = "/v1/snapshot"
-	resp, err := s.stream(ctx, "GET", path, flagQuery("stale", stale), nil)
+	resp, err := s.stream(ctx, "GET", path, query, nil)
 	if err != nil {
 		return err
 	}

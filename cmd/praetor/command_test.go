@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -122,8 +123,10 @@ func runScriptCommand(t *testing.T, c script.Command, expand, abbreviate *string
 	if code != 0 {
 		fmt.Fprintf(&b, "[exit %d]\n", code)
 	}
-	return trimTrailingSpaces(abbreviate.Replace(b.String()))
+	return trimTrailingSpaces(agePattern.ReplaceAllString(abbreviate.Replace(b.String()), "$$AGE ago"))
 }
+
+var agePattern = regexp.MustCompile(`\d\w+ ago\b`)
 
 // scriptArgs returns the command's arguments in their original order. Package script
 // separates out arguments that contain "=", so scriptArgs splits the source line again.

@@ -28,6 +28,7 @@ func commands() []command {
 		membersCommand, joinCommand, leaveCommand, forceLeaveCommand, eventCommand,
 		watchCommand, monitorCommand, maintCommand,
 		kvGetCommand, kvPutCommand, kvDeleteCommand, kvExportCommand, kvImportCommand,
+		kvTrackCommand, kvHistoryCommand, kvRevertCommand, historyCommand,
 		lockCommand,
 		sessionListCommand, sessionInfoCommand, sessionCreateCommand, sessionRenewCommand, sessionDestroyCommand,
 		servicesRegisterCommand, servicesDeregisterCommand,
@@ -170,7 +171,7 @@ var helpTopics = []struct {
 	{"Keys and coordination", []string{"kv", "lock", "session", "watch", "event"}},
 	{"Manage the cluster", []string{"members", "join", "force-leave", "operator", "snapshot"}},
 	{"Security", []string{"acl", "login", "logout", "tls", "keygen", "keyring"}},
-	{"Troubleshoot", []string{"status", "info", "monitor", "debug"}},
+	{"Troubleshoot", []string{"status", "history", "info", "monitor", "debug"}},
 	{"Other", []string{"completion", "version"}},
 }
 

@@ -38,6 +38,7 @@ writes backup-0.1.0-dc1.snap:
 	options: func(fs *flag.FlagSet) action {
 		parts := fs.String("append-filename", "", "comma-separated `parts` to add to the file name:\nversion, dc, node or status (leader or follower)")
 		stale := fs.Bool("stale", false, "allow any server to save its own state, even if there is no leader")
+		noHistory := fs.Bool("no-history", false, "leave out health and key history, which older releases cannot restore")
 		return func(ctx context.Context, c *invocation) error {
 			if len(c.args) != 1 {
 				return usageError("expected exactly one file name")
@@ -46,7 +47,7 @@ writes backup-0.1.0-dc1.snap:
 			if err != nil {
 				return err
 			}
-			return snapshotSave(ctx, c, name, *stale)
+			return snapshotSave(ctx, c, name, *stale, *noHistory)
 		}
 	},
 }
@@ -81,13 +82,17 @@ func appendFilenameParts(ctx context.Context, c *invocation, name, parts string)
 	return name + extension, nil
 }
 
-func snapshotSave(ctx context.Context, c *invocation, name string, stale bool) error {
+func snapshotSave(ctx context.Context, c *invocation, name string, stale, noHistory bool) error {
 	if stale {
 		if leader, err := c.client.Status.Leader(ctx); err == nil && leader == "" {
 			c.warn([]string{"the server has no leader, so the snapshot may be missing writes that other servers have"})
 		}
 	}
-	return saveVerified(c, name, func(w io.Writer) error { return c.client.Snapshot.Save(ctx, stale, w) })
+	save := c.client.Snapshot.Save
+	if noHistory {
+		save = c.client.Snapshot.SaveWithoutHistory
+	}
+	return saveVerified(c, name, func(w io.Writer) error { return save(ctx, stale, w) })
 }
 
 // saveVerified writes the snapshot produced by save to the named file. The file appears

@@ -208,13 +208,18 @@ func (s statusScreen) printRows(header []string, rows [][]string, limit int) {
 	}
 }
 
-// age returns the time since t in its one or two largest units, or "" if t is unknown.
+// age returns the time since t, or "" if t is unknown.
 // It uses the clock of the agent, because this machine's may differ.
 func (s statusScreen) age(t time.Time) string {
-	d := max(0, s.Time.Sub(t))
-	switch {
-	case t.IsZero():
+	if t.IsZero() {
 		return ""
+	}
+	return formatAge(s.Time.Sub(t))
+}
+
+// formatAge returns a duration in its one or two largest units.
+func formatAge(d time.Duration) string {
+	switch d = max(0, d); {
 	case d < time.Minute:
 		return fmt.Sprintf("%ds", d/time.Second)
 	case d < time.Hour:

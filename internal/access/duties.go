@@ -57,6 +57,15 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
+// WithWriter returns a context whose writes are attributed to the caller's token, if
+// there is one.
+func WithWriter(ctx context.Context, caller *acl.Caller) context.Context {
+	if caller == nil || caller.Token == nil {
+		return ctx
+	}
+	return state.WithAccessor(ctx, caller.Token.AccessorID)
+}
+
 // Write commits a command through the Raft log. If the command writes a row, Write
 // returns the row as stored.
 func (g *Guard) Write(ctx context.Context, c acl.Command) (acl.Row, error) {

@@ -61,10 +61,7 @@ func (g guardedCluster) Write(ctx context.Context, cmd []byte) (state.Result, er
 	if err != nil {
 		return state.Result{}, err
 	}
-	if caller != nil && caller.Token != nil {
-		ctx = state.WithAccessor(ctx, caller.Token.AccessorID)
-	}
-	return g.inner.Write(ctx, cmd)
+	return g.inner.Write(access.WithWriter(ctx, caller), cmd)
 }
 
 // authorizeCommand checks a command sent by an agent. Agents may only register and

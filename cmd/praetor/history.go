@@ -1,0 +1,132 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"strings"
+
+	"praetor/api/client"
+)
+
+var historyCommand = command{
+	name:     "history",
+	usage:    "[options] [SERVICE]",
+	synopsis: "show what changed, when, and who changed it",
+	about: `
+Prints a timeline, newest first, of checks that changed status, instances and
+nodes that came and went, and changes to tracked keys (see 'kv track').
+
+    $ praetor history -since=2h
+
+With a service or -node, prints only its health events. They remain available
+after the service or node is gone.
+
+    $ praetor history web
+    2030-01-02 03:12:09Z  9h47m ago  index 812  web on n1: check "http" passing -> critical
+        connection refused
+
+-limit applies to health events and key changes separately, so that a
+flapping check cannot hide a key change.`,
+	options: func(fs *flag.FlagSet) action {
+		node := fs.String("node", "", "show the events of the node with this `name` and of its services")
+		options, asJSON := historyFlags(fs), formatFlag(fs)
+		return func(ctx context.Context, c *invocation) error {
+			o, err := options()
+			if err := errors.Join(err, rejectEmptyFlags(fs, "node")); err != nil {
+				return err
+			}
+			switch {
+			case len(c.args) > 1:
+				return usageError(fmt.Sprintf("expected one service, got %d arguments: options must come before the service", len(c.args)))
+			case len(c.args) == 1 && *node != "":
+				return usageError("cannot specify both a service and -node")
+			case len(c.args) == 1 && c.args[0] == "":
+				return usageError("the service name is empty: omit it to show everything")
+			}
+			return explainOldAgent(showHistory(ctx, newTimeline(c, fs), *node, o, *asJSON))
+		}
+	},
+}
+
+// historyFlags defines the flags that select part of a history. The returned function
+// validates them after parsing.
+func historyFlags(fs *flag.FlagSet) func() (client.HistoryOptions, error) {
+	limit := fs.Int("limit", 20, "show at most this `number` of writes; 20 by default")
+	since := fs.Duration("since", 0, "show only what happened within this `duration`, such as 2h")
+	stale := staleFlag(fs)
+	return func() (o client.HistoryOptions, err error) {
+		switch {
+		case *limit < 1:
+			return o, usageError("-limit must be at least 1")
+		case isFlagSet(fs, "since") && *since <= 0:
+			return o, usageError("-since must be a positive duration, such as 2h")
+		}
+		return client.HistoryOptions{QueryOptions: readOptions(*stale), Limit: *limit, Since: *since}, nil
+	}
+}
+
+func showHistory(ctx context.Context, t *timeline, node string, o client.HistoryOptions, asJSON bool) (err error) {
+	var all struct {
+		Health client.HealthHistory
+		Keys   *client.KeyHistory `json:",omitempty"`
+	}
+	history, subject := t.client.History, ""
+	switch {
+	case len(t.args) == 1:
+		subject = fmt.Sprintf(" for service %q", t.args[0])
+		all.Health, _, err = history.Service(ctx, t.args[0], o)
+	case node != "":
+		subject = fmt.Sprintf(" for node %q", node)
+		all.Health, _, err = history.Node(ctx, node, o)
+	default:
+		if all.Health, _, err = history.Health(ctx, o); err == nil {
+			all.Keys, err = recentKeyChanges(ctx, t.invocation, o)
+		}
+	}
+	switch {
+	case err != nil:
+		return err
+	case asJSON:
+		return printJSON(t.stdout, all)
+	case !all.Health.Recording:
+		return errNotRecording
+	}
+	t.addHealthEvents(ctx, all.Health.Events, o.QueryOptions)
+	if all.Keys != nil {
+		t.addKeyVersions(ctx, all.Keys.Versions, o.QueryOptions)
+	}
+	t.print()
+	t.printCoverage("health events"+subject, len(all.Health.Events), all.Health.HistoryCoverage, o)
+	switch {
+	case all.Keys == nil:
+	case len(all.Keys.Versions)+len(all.Keys.Truncated) == 0:
+		fmt.Fprintln(t.stderr, "No key changes found. Only tracked keys have a history; see 'praetor kv track -h'.")
+	default:
+		t.printCoverage("key changes", len(all.Keys.Versions), all.Keys.HistoryCoverage, o)
+	}
+	return nil
+}
+
+// recentKeyChanges returns the changes of all tracked keys. If the token may not list
+// keys, it says so and returns nil, because the health events are still useful.
+func recentKeyChanges(ctx context.Context, c *invocation, o client.HistoryOptions) (*client.KeyHistory, error) {
+	keys, _, err := c.client.History.Tree(ctx, "", o)
+	if e := (*client.Error)(nil); errors.As(err, &e) && strings.HasPrefix(e.Message, "Permission denied") {
+		fmt.Fprintln(c.stderr, "Key changes are omitted because the token may not list all keys; use 'praetor kv history -recurse PREFIX'.")
+		return nil, nil
+	}
+	return &keys, err
+}
+
+var errNotRecording = errors.New("the cluster is not recording history: every server must run a version that supports it, " +
+	"as many servers as bootstrap_expect must have joined, and none may set history { enabled = false }. 'praetor members' shows the versions")
+
+// explainOldAgent replaces the error with which an agent rejects an unknown endpoint.
+func explainOldAgent(err error) error {
+	if e := (*client.Error)(nil); errors.As(err, &e) && strings.HasPrefix(e.Message, "Invalid URL path") {
+		return errors.New("the agent, or the server that it forwarded the request to, is too old to support history: upgrade it. 'praetor members' shows the versions")
+	}
+	return err
+}

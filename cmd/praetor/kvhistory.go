@@ -1,0 +1,279 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+
+	"praetor/api/client"
+	"praetor/internal/lib/shell"
+)
+
+var kvTrackCommand = command{
+	name:     "kv track",
+	usage:    "[options] [PREFIX]",
+	synopsis: "record the history of keys with a prefix",
+	about: `
+Starts recording every change to the keys that start with PREFIX, for
+'kv history' and 'kv revert'. The prefix / matches every key. Anyone who may
+read a key may also read its old values.
+
+    $ praetor kv track config/
+    Success! Tracking keys with prefix: config/
+
+Without a prefix, lists the tracked prefixes. With -stop, stops tracking the
+prefix and discards its history.`,
+	options: func(fs *flag.FlagSet) action {
+		stop := fs.Bool("stop", false, "stop tracking the prefix and discard its history")
+		stale, asJSON := staleFlag(fs), formatFlag(fs)
+		return func(ctx context.Context, c *invocation) error {
+			if len(c.args) == 0 && !*stop {
+				return explainOldAgent(listTracked(ctx, newTimeline(c, fs), readOptions(*stale), *asJSON))
+			}
+			if len(c.args) == 0 || c.args[0] == "" {
+				return usageError("a prefix is required: use / for every key")
+			}
+			prefix, err := keyArgument(c.args, false)
+			if err != nil {
+				return err
+			}
+			if err := rejectFlagsWith(fs, "a prefix", "stale", "format"); err != nil {
+				return err
+			}
+			write, done := c.client.History.Track, "Tracking"
+			if *stop {
+				write, done = c.client.History.Untrack, "Stopped tracking"
+			}
+			if err := write(ctx, prefix); err != nil {
+				return explainOldAgent(err)
+			}
+			fmt.Fprintf(c.stdout, "Success! %s keys with prefix: %s\n", done, c.args[0])
+			return nil
+		}
+	},
+}
+
+// rejectFlagsWith returns an error if one of the named flags is set, because it would
+// have no effect in combination with what.
+func rejectFlagsWith(fs *flag.FlagSet, what string, names ...string) error {
+	for _, name := range names {
+		if isFlagSet(fs, name) {
+			return usageError(fmt.Sprintf("cannot combine -%s with %s", name, what))
+		}
+	}
+	return nil
+}
+
+func listTracked(ctx context.Context, t *timeline, o client.QueryOptions, asJSON bool) error {
+	tracked, _, err := t.client.History.Tracked(ctx, o)
+	if err != nil {
+		return err
+	}
+	if len(tracked) == 0 && !asJSON {
+		fmt.Fprintln(t.stderr, "No tracked prefixes found. Start with 'praetor kv track PREFIX'.")
+	}
+	return printList(t.stdout, asJSON, tracked, []string{"Prefix", "Since"}, func(p client.TrackedPrefix) []string {
+		return []string{escapeControls(cmp.Or(p.Prefix, "/")), fmt.Sprintf("%s  index %d", t.timeAndAge(p.Since), p.Index)}
+	})
+}
+
+var kvHistoryCommand = command{
+	name:     "kv history",
+	usage:    "[options] KEY_OR_PREFIX",
+	synopsis: "list or purge the versions of a tracked key",
+	about: `
+Lists the changes to a tracked key (see 'kv track'), newest first, each with
+its writer and the command that undoes it. Long values are abbreviated;
+-format=json prints them in full, in base64.
+
+    $ praetor kv history config/db
+    2030-01-02 11:58:30Z  1h1m ago  index 811  key config/db changed
+        - 10.0.0.5:5432
+        + 10.0.0.5:5433
+        undo: praetor kv revert -to=810 config/db
+
+-purge erases the old values, such as a secret that was stored by mistake.
+Overwrite or delete the key first. A purge cannot be undone, and it does not
+reach the servers' Raft logs, their snapshots or your backups.
+
+    $ praetor kv history -purge config/db`,
+	options: func(fs *flag.FlagSet) action {
+		recurse := fs.Bool("recurse", false, "include all keys that start with the prefix")
+		purge := fs.Bool("purge", false, "erase the old values instead of listing them")
+		options, asJSON := historyFlags(fs), formatFlag(fs)
+		return func(ctx context.Context, c *invocation) error {
+			key, err := keyArgument(c.args, *recurse)
+			if err != nil {
+				return err
+			}
+			if *purge {
+				return explainOldAgent(kvPurge(ctx, c, fs, key, *recurse))
+			}
+			o, err := options()
+			if err != nil {
+				return err
+			}
+			return explainOldAgent(kvHistory(ctx, newTimeline(c, fs), key, *recurse, o, *asJSON))
+		}
+	},
+}
+
+func kvHistory(ctx context.Context, t *timeline, key string, recurse bool, o client.HistoryOptions, asJSON bool) error {
+	read := t.client.History.Key
+	if recurse {
+		read = t.client.History.Tree
+	}
+	h, _, err := read(ctx, key, o)
+	switch {
+	case err != nil:
+		return err
+	case asJSON:
+		return printJSON(t.stdout, h)
+	case !h.Recording:
+		return errNotRecording
+	case !h.Tracked && len(h.Versions) == 0:
+		return fmt.Errorf("%q is not tracked, so it has no history. To record future changes, run: %s", cmp.Or(key, "/"), commandLine(t.flags, "kv track", key))
+	}
+	t.addKeyVersions(ctx, h.Versions, o.QueryOptions)
+	t.print()
+	t.printCoverage("key changes", len(h.Versions), h.HistoryCoverage, o)
+	if len(h.Versions) == 0 && !recurse && strings.HasSuffix(key, "/") {
+		fmt.Fprintln(t.stderr, "To include the keys in this folder, add -recurse.")
+	}
+	return nil
+}
+
+func kvPurge(ctx context.Context, c *invocation, fs *flag.FlagSet, key string, recurse bool) error {
+	if err := rejectFlagsWith(fs, "-purge, which erases all old values", "limit", "since", "stale", "format"); err != nil {
+		return err
+	}
+	if key == "" {
+		return usageError("-purge requires a key or a prefix that is not empty")
+	}
+	read, purge, what := c.client.History.Key, c.client.History.Purge, "key"
+	if recurse {
+		read, purge, what = c.client.History.Tree, c.client.History.PurgeTree, "keys with prefix"
+	}
+	// After a typo, a report of success would hide that the secret is still there.
+	switch h, _, err := read(ctx, key, client.HistoryOptions{Limit: 1}); {
+	case err != nil:
+		return err
+	case len(h.Versions) == 0:
+		return fmt.Errorf("nothing to purge: %q has no recorded versions. Check the name, and use -recurse for a folder", key)
+	}
+	if err := purge(ctx, key); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.stdout, "Success! Purged the history of %s: %s\n", what, key)
+	fmt.Fprint(c.stderr, "Current values are unchanged. Old values remain in the servers' Raft logs and snapshots until\n"+
+		"those are replaced, and in every earlier backup. If one was a secret, rotate it.\n")
+	return nil
+}
+
+var kvRevertCommand = command{
+	name:     "kv revert",
+	usage:    "[options] -to=INDEX KEY_OR_PREFIX",
+	synopsis: "restore a tracked key or prefix to an earlier state",
+	about: `
+Restores the value and flags that a tracked key had at an index, or deletes
+the key if it did not exist then. 'kv history' shows the indexes. A revert is
+recorded like any other write, so it can be undone too.
+
+    $ praetor kv revert -to=810 config/db
+
+With -recurse, restores all keys under the prefix in one atomic write. This
+brings back a deleted folder, and deletes keys that were created after the
+index. Use -dry-run to see the changes first.
+
+    $ praetor kv revert -recurse -dry-run -to=810 config/
+
+Nothing is written if the history does not reach back to the index, or if
+somebody changes one of the keys while the command runs.`,
+	options: func(fs *flag.FlagSet) action {
+		var o client.RevertOptions
+		fs.Uint64Var(&o.To, "to", 0, "restore the state as of this `index`")
+		fs.BoolVar(&o.Recurse, "recurse", false, "revert all keys that start with the prefix")
+		fs.BoolVar(&o.DryRun, "dry-run", false, "show what would change, and change nothing")
+		fs.Uint64Var(&o.CAS, "unchanged-since", 0, "fail if one of the keys changed after this `index`")
+		asJSON := formatFlag(fs)
+		return func(ctx context.Context, c *invocation) error {
+			key, err := keyArgument(c.args, false)
+			switch {
+			case err != nil:
+				return err
+			case o.To == 0:
+				return usageError("-to requires an index greater than 0; 'praetor kv history' shows the indexes")
+			case o.CAS == 0 && isFlagSet(fs, "unchanged-since"):
+				return usageError("-unchanged-since requires an index greater than 0")
+			}
+			r, err := c.client.History.Revert(ctx, key, o)
+			switch {
+			case err != nil:
+				return explainOldAgent(err)
+			case *asJSON:
+				return printJSON(c.stdout, r)
+			}
+			printRevert(c, fs, key, o, r)
+			return nil
+		}
+	},
+}
+
+func printRevert(c *invocation, fs *flag.FlagSet, key string, o client.RevertOptions, r client.Revert) {
+	for _, change := range r.Changes {
+		fmt.Fprintln(c.stdout, change.Action, escapeControls(change.Key))
+		for _, line := range diffContent(change.From, change.To) {
+			fmt.Fprintln(c.stdout, detailIndent+escapeControls(line))
+		}
+	}
+	keys := "1 key"
+	if len(r.Changes) != 1 {
+		keys = fmt.Sprintf("%d keys", len(r.Changes))
+	}
+	switch {
+	case len(r.Changes) == 0 && !o.Recurse && strings.HasSuffix(key, "/"):
+		fmt.Fprintln(c.stdout, "Nothing to revert. To include the keys in this folder, add -recurse.")
+	case len(r.Changes) == 0:
+		fmt.Fprintf(c.stdout, "Nothing to revert: %s is the same as at index %d\n", c.args[0], o.To)
+	case o.DryRun:
+		o.CAS = r.Index
+		fmt.Fprintf(c.stdout, "Dry run: %s would change. To apply exactly this, run:\n%s%s\n", keys, detailIndent, revertCommandLine(fs, key, o))
+	default:
+		undo := revertCommandLine(fs, key, client.RevertOptions{To: r.Index - 1, Recurse: o.Recurse})
+		fmt.Fprintf(c.stdout, "Success! Reverted %s to index %d\nundo: %s\n", keys, o.To, undo)
+	}
+}
+
+func revertCommandLine(fs *flag.FlagSet, key string, o client.RevertOptions) string {
+	var options []string
+	if o.Recurse {
+		options = append(options, "-recurse")
+	}
+	options = append(options, fmt.Sprintf("-to=%d", o.To))
+	if o.CAS != 0 {
+		options = append(options, fmt.Sprintf("-unchanged-since=%d", o.CAS))
+	}
+	return commandLine(fs, "kv revert", key, options...)
+}
+
+// targetFlags are the flags that a suggested command needs in order to reach the same
+// cluster. -token is left out because it is a secret.
+var targetFlags = strings.Fields("http-addr rpc-addr datacenter token-file ca-file ca-path client-cert client-key tls-server-name")
+
+// commandLine returns a command on key that the user can paste into a shell. It repeats
+// the target flags that are set in fs.
+func commandLine(fs *flag.FlagSet, name, key string, options ...string) string {
+	words := []string{"praetor", name}
+	fs.Visit(func(f *flag.Flag) {
+		if slices.Contains(targetFlags, f.Name) {
+			words = append(words, "-"+f.Name+"="+shell.Quote(f.Value.String()))
+		}
+	})
+	if key == "" || strings.HasPrefix(key, "-") || strings.HasPrefix(key, "/") {
+		key = "/" + key // keyArgument strips one slash
+	}
+	return strings.Join(append(append(words, options...), shell.Quote(key)), " ")
+}
