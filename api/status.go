@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"praetor/catalog"
 	"praetor/internal/access"
 	"praetor/internal/acl"
 	"praetor/internal/apitypes"
@@ -84,7 +85,12 @@ func (a *API) addServerState(ctx context.Context, in *diagnosis.Input) {
 	ctx, cancel := context.WithTimeout(ctx, statusLeaderTimeout)
 	defer cancel()
 	if _, age := a.cfg.Store.Contact(); age != server.UnknownAge && a.cfg.Store.Barrier(ctx, state.Stale) == nil {
-		in.Catalog = a.cfg.Store.View().Catalog
+		v := a.cfg.Store.View()
+		in.Catalog = v.Catalog
+		in.Since = func(c *catalog.Check) time.Time {
+			e, _ := v.LastCheckEvent(c)
+			return e.Time
+		}
 	}
 	if in.Leader == "" {
 		return

@@ -77,12 +77,20 @@ func loseQuorum(in *incident) {
 	}
 	at := func(n *node) *response { return status(in.viaAgent(n), "") }
 
+	in.sleep(time.Minute) // history starts once the leader knows that all servers support it
 	in.viaAgent(client).put("agent/service/register", object{"Name": "down", "Check": object{"TTL": "1h"}})
 	in.viaAgent(client).put("agent/check/fail/service:down?note=broken", nil)
 	for _, n := range in.dc.nodes {
 		in.within(10*time.Second, func() {
 			at(n).wantField("Quorum.Reachable", 3).wantField("Services.*.Reason", "broken").wantField("Filtered", false)
 		})
+	}
+
+	in.sleep(time.Minute)
+	r := at(client)
+	since, _ := time.Parse(time.RFC3339, r.field("Services.0.Since"))
+	if age := time.Since(since); age < time.Minute || age > 2*time.Minute {
+		r.failf("%v; the service has been failing for a little over a minute, not %v", r, age)
 	}
 
 	heal := in.partition(servers, without(in.nodes, servers...), 0) // to the others, the servers hang
