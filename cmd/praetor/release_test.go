@@ -166,6 +166,15 @@ func isJSONSubset(old, current any) bool {
 	return old == current
 }
 
+// keepRollbackPossible returns a flag that disables the history, which would otherwise
+// start as soon as all servers are upgraded. Earlier releases do not know the setting.
+func keepRollbackPossible(binary string) []string {
+	if binary != "" {
+		return nil
+	}
+	return []string{"-hcl=history { enabled = false }"}
+}
+
 // An earlier release writes a log and a snapshot that the current binary must be able
 // to read, and vice versa.
 func TestDataCompatibleWithEarlierReleases(t *testing.T) {
@@ -181,7 +190,7 @@ func testDataCompatibility(t *testing.T, release string) {
 		list, _ := filepath.Glob(filepath.Join(dir, "raft", "*.snap"))
 		return len(list)
 	}
-	large := strings.Repeat("large", 100_000)
+	large, args := strings.Repeat("large", 100_000), p.args
 	// Upgrade, then roll back. "" selects the current binary.
 	for _, binary := range []string{"", oldBinary} {
 		before := snapshots()
@@ -196,7 +205,7 @@ func testDataCompatibility(t *testing.T, release string) {
 		})
 		p.mustDo(200, "PUT", "/v1/kv/last", binary)
 		p.kill()
-		p.binary = binary
+		p.binary, p.args = binary, slices.Concat(args, keepRollbackPossible(binary))
 		p.run()
 		p.awaitReady().awaitData(responses)
 		if got := p.mustDo(200, "GET", "/v1/kv/last?raw", "").body; got != binary {
@@ -236,10 +245,42 @@ func TestDowngradeToFirstReleaseFromBackup(t *testing.T) {
 	}
 }
 
+// By default, the history starts when the last server is upgraded. The old release can
+// then no longer open the data, but can still save and restore backups.
+func TestHistoryStartsAfterUpgrade(t *testing.T) {
+	t.Parallel()
+	oldBinary, ip := releaseBinary(t, secondRelease), reserveAddrs(t, 1)[0]
+	start := func() *agentProcess {
+		return startProcess(t, &agentProcess{t: t, ip: ip, binary: oldBinary, args: []string{"-server", "-bootstrap", "-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir()}}).awaitReady()
+	}
+	snapshot := func(verb, file string) {
+		if out, err := exec.Command(oldBinary, "snapshot", verb, "-http-addr="+ip+":8500", file).CombinedOutput(); err != nil {
+			t.Fatalf("snapshot %s: %v\n%s", verb, err, out)
+		}
+	}
+	p, backup := start(), filepath.Join(t.TempDir(), "backup.snap")
+	p.mustDo(200, "PUT", "/v1/kv/app/a", "kept")
+	p.restartWithBinary("")
+	p.awaitLog("the log now contains commands of level 5")
+	snapshot("save", backup)
+	p.kill()
+	p.binary = oldBinary
+	p.run()
+	if code := p.wait(); code == 0 || !strings.Contains(p.out.String(), "upgrade this server") {
+		t.Errorf("the old release exited with %d:\n%s", code, p.out)
+	}
+	p = start()
+	snapshot("restore", backup)
+	if got := p.mustDo(200, "GET", "/v1/kv/app/a?raw", "").body; got != "kept" {
+		t.Errorf("the old release restored %q", got)
+	}
+}
+
 // TestRollingUpgradeAndRollback upgrades a cluster's servers one at a time and then a
-// client agent, while a client writes. It then rolls back to the old release. Along the
-// way, servers of each release lead servers of the other. The cluster has a gossip key,
-// so current servers use TLS with each other.
+// client agent, while a client writes. It then rolls back to the old release, which
+// requires the history to be disabled. Along the way, servers of each release lead
+// servers of the other. The cluster has a gossip key, so current servers use TLS with
+// each other.
 func TestRollingUpgradeAndRollback(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "restarts every server and transfers leadership")
@@ -258,6 +299,7 @@ func testUpgradeAndRollback(t *testing.T, release string) {
 		args: []string{key, "-node=c1", "-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(), "-retry-join=" + ps[0].ip}}).awaitReady()
 	client.mustDo(200, "PUT", "/v1/agent/service/register", `{"Name": "web", "Port": 80}`)
 	responses := writeSampleData(ps[0])
+	args := [][]string{ps[0].args, ps[1].args, ps[2].args}
 	ps[0].restartWithBinary("")
 	if release == firstRelease { // later releases change all indexes in a restore
 		saved := ps[0].mustDo(200, "GET", "/v1/snapshot", "").body
@@ -285,6 +327,7 @@ func testUpgradeAndRollback(t *testing.T, release string) {
 	// Upgrade, then roll back. "" selects the current binary.
 	for _, binary := range []string{"", oldBinary} {
 		for i, p := range ps {
+			p.args = slices.Concat(args[i], keepRollbackPossible(binary))
 			p.restartWithBinary(binary)
 			eventually(t, func() string {
 				h, err := p.do("GET", "/v1/operator/autopilot/health", "")

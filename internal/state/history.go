@@ -35,6 +35,7 @@ type History struct {
 	health, keys history.Log
 
 	tracked    radix.Tree[history.Stamp] // prefix -> the command that tracked it
+	prefixes   []string                  // the keys of tracked, which every write scans
 	trackedAt  uint64                    // index of the last change to tracked
 	restoredAt uint64                    // index of the last restore
 }
@@ -53,6 +54,14 @@ func (h *History) orEmpty() *History {
 		return newHistory()
 	}
 	return h
+}
+
+// setTracked replaces the tracked prefixes of a History that is still being built.
+func (h *History) setTracked(tracked radix.Tree[history.Stamp]) {
+	h.tracked, h.prefixes = tracked, nil
+	for prefix := range tracked.All("", nil) {
+		h.prefixes = append(h.prefixes, prefix)
+	}
 }
 
 // Recording reports whether the history has started.
@@ -192,12 +201,13 @@ func (s *stores) restoreHistory(saved *History) {
 	for prefix, since := range saved.tracked.All("", nil) {
 		tracked.Insert(prefix, since)
 	}
-	for prefix := range old.tracked.All("", nil) {
+	for _, prefix := range old.prefixes {
 		if _, ok := tracked.Get(prefix); !ok && tracked.Len() < MaxTrackedPrefixes {
 			tracked.Insert(prefix, at)
 		}
 	}
-	h.keys, h.tracked, h.trackedAt, h.restoredAt = adopt(saved.keys), tracked.Commit(), at.Index, at.Index
+	h.setTracked(tracked.Commit())
+	h.keys, h.trackedAt, h.restoredAt = adopt(saved.keys), at.Index, at.Index
 	s.historyState, s.committed = &h, append(s.committed, notifyFunc(old.keys.WakeAll), notifyFunc(old.tracked.WakeAll))
 }
 
@@ -235,7 +245,7 @@ func loadHistory(src io.Reader) (*History, error) {
 	for range r.Count(4) { // an empty prefix and its stamp take 4 bytes
 		tracked.Insert(r.String(kv.MaxKey), history.ReadStamp(r))
 	}
-	if h.tracked = tracked.Commit(); !h.Recording() || h.tracked.Len() > MaxTrackedPrefixes {
+	if h.setTracked(tracked.Commit()); !h.Recording() || h.tracked.Len() > MaxTrackedPrefixes {
 		r.Fail(wire.ErrValue)
 	}
 	if err := r.Close(); err != nil {

@@ -145,7 +145,8 @@ func (s *stores) untrack(prefix string) error {
 // commitTracked commits a change to the tracked prefixes.
 func (s *stores) commitTracked(tracked *radix.Txn[history.Stamp]) {
 	h := *s.historyState
-	h.tracked, h.trackedAt = tracked.Commit(), s.stamp.Index
+	h.setTracked(tracked.Commit())
+	h.trackedAt = s.stamp.Index
 	s.historyState, s.committed = &h, append(s.committed, tracked)
 }
 

@@ -49,7 +49,7 @@ func (h *History) mayTrack(key []byte, isPrefix bool) bool {
 	if !h.tracksAny() {
 		return false
 	}
-	for prefix := range h.tracked.All("", nil) {
+	for _, prefix := range h.prefixes {
 		if n := min(len(key), len(prefix)); (isPrefix || n == len(prefix)) && string(key[:n]) == prefix[:n] {
 			return true
 		}
@@ -98,7 +98,7 @@ const maxRecordedDeletions = 1 << 16
 // too large to record, their history is replaced by a gap.
 func (s *stores) DeletingTree(prefix string) {
 	var folders []string // the tracked parts of the tree
-	for p := range s.historyState.tracked.All("", nil) {
+	for _, p := range s.historyState.prefixes {
 		if strings.HasPrefix(prefix, p) {
 			folders = []string{prefix}
 			break
