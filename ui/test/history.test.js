@@ -76,8 +76,7 @@ test('a failing service leads to the key change that broke it, which can be undo
   await expectText('Failing since')
   await page.locator('.band .critical').nth(1).waitFor()
   const causes = page.locator('.failure a.mono')
-  await causes.first().waitFor()
-  assert.deepEqual(await causes.allTextContents(), [key, 'config/web/banner'])
+  await until('the changes before the failure are listed', async () => (await causes.allTextContents()).join() === `${key},config/web/banner`)
   await assertAccessible(page)
   await causes.first().click()
   await page.locator('.detail .diff .added', {hasText: '"port": 5433'}).waitFor()
@@ -96,7 +95,7 @@ test('a failing service leads to the key change that broke it, which can be undo
 
 async function savePicture(path) {
   const viewport = page.viewportSize()
-  await page.setViewportSize({width: 1100, height: 520})
+  await page.setViewportSize({width: 1160, height: 570})
   await page.locator('.toast').waitFor({state: 'detached'})
   await page.screenshot({path})
   assert(statSync(path).size < 200_000)

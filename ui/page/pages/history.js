@@ -50,7 +50,7 @@ export const history = {
     return [curl('history/health'), curl('history/kv/?recurse'), praetor('history')]
   },
   draw: route => sideBySide(html`${heading(history, undefined, html`<a class="button" href=${link('history', 'tracked')}>Tracked keys</a>`)}
-    ${filter('Filter by service, node, key, or is:critical')}${unavailable(healthPath()) ?? list(route)}`, detail(route)),
+    ${filter('Filter by service, node or key')}${unavailable(healthPath()) ?? list(route)}`, detail(route)),
 }
 
 /** @param {HealthEvent | KeyChange} entry @returns {Omit<Row, 'n'>} */
