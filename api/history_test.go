@@ -88,7 +88,7 @@ func TestSnapshotCanLeaveOutHistory(t *testing.T) {
 	w.mustSend(t, "PUT history/tracked/a", "PUT kv/a 1", "PUT kv/a 2")
 	for query, want := range map[string]bool{"": true, "?no-history": false, "?format=1": false} {
 		restored := newWorld()
-		restored.mustSend(t, "PUT snapshot "+w.send("", "GET snapshot"+query).Body.String())
+		restored.mustSend(t, "PUT history/tracked/a", "PUT snapshot "+w.send("", "GET snapshot"+query).Body.String())
 		if h, _ := restored.store.View().KeyHistory("a", false, state.HistoryQuery{}, nil); len(h.Versions) > 0 != want {
 			t.Errorf("snapshot%s restored the versions %v", query, h.Versions)
 		}
