@@ -66,7 +66,7 @@ export function failureNotice(kind, name) {
   const causes = changesBefore(failures, app.body(keyHistoryPath(''))?.Versions ?? []).slice(0, maxCauses)
   return html`<div class="notice failure ${state === 'critical' ? 'bad' : 'warn'}"><p><b>${state === 'critical' ? 'Failing' : 'Warning'} ${since(first)}.</b>
       <a href=${link('history', `${kind}/${name}`, {at: String(first.Index)})}>See what else changed</a></p>
-    ${causes.map(change => html`<p>${icon('key')} <a class="mono" href=${changeLink(change)}>${change.Key || '/'}</a> ${describeChange(change)} ${duration(change.gap).replace(' ', '\u00a0')} before a check failed.</p>`)}</div>`
+    ${causes.map(change => html`<p>${icon('key')} <a class="mono" href=${changeLink(change)}>${change.Key || '/'}</a> ${describeChange(change)} ${change.gap < 1000 ? 'just' : duration(change.gap).replace(' ', '\u00a0')} before a check failed.</p>`)}</div>`
 }
 
 /** Renders the timeline and the events of a service or node, even if it no longer exists.
@@ -87,7 +87,7 @@ export const eventIcon = ({Type, CheckID, To}) => icon(Type === 'check' ? checkS
 
 /** @param {HealthEvent} event */
 const eventRow = event => html`<li class=${String(event.Index) === app.route.query.at ? 'selected' : ''}>
-  <p>${eventIcon(event)}${exactTime(event.Time)}<span class="what"><b>${subjectOf(event)}</b> ${describeEvent(event)}</span>${accessor(event.AccessorID)}</p>
+  <p>${eventIcon(event)}${exactTime(event.Time)}<span class="what"><b>${subjectOf(event)}</b> ${describeEvent(event)}</span>${event.AccessorID ? html`<span class="origin">${accessor(event.AccessorID)}</span>` : nothing}</p>
   ${event.Output ? html`<pre tabindex="0">${event.Output}</pre>` : nothing}</li>`
 
 /** Renders a band for each instance of a service, or for each check of a node.
