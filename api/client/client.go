@@ -33,6 +33,7 @@ type Config struct {
 	Address    string       // "host:port", a URL, or "unix:///path"; defaults to $CONSUL_HTTP_ADDR, then DefaultAddress
 	Token      string       // sent with every request; defaults to the contents of $CONSUL_HTTP_TOKEN_FILE, then $CONSUL_HTTP_TOKEN
 	Datacenter string       // the target of every request; defaults to the agent's datacenter
+	Stale      bool         // any server may answer a read, unless the read asks for Consistent
 	TLS        *tls.Config  // for an https address; nil means the default
 	HTTPClient *http.Client // nil means http.DefaultClient, or a client that uses TLS if that is set
 }
@@ -57,6 +58,7 @@ type Client struct {
 	base   url.URL
 	header http.Header // sent with every request
 	dc     string
+	stale  bool
 	http   *http.Client
 }
 
@@ -71,7 +73,7 @@ func New(cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{base: *base, header: header, dc: cfg.Datacenter, http: cfg.HTTPClient}
+	c := &Client{base: *base, header: header, dc: cfg.Datacenter, stale: cfg.Stale, http: cfg.HTTPClient}
 	switch {
 	case c.http != nil:
 	case socket != "":
@@ -115,6 +117,9 @@ func withSafeRedirects(h *http.Client) *http.Client {
 
 // Address returns the agent's address, "host:port", or "unix" for a socket.
 func (c *Client) Address() string { return c.base.Host }
+
+// UsesTLS reports whether requests are sent over HTTPS.
+func (c *Client) UsesTLS() bool { return c.base.Scheme == "https" }
 
 // Datacenter returns the datacenter that requests target. An empty string means the
 // agent's datacenter.
@@ -201,11 +206,10 @@ type request struct {
 // open sends a request. The caller must close the response body.
 func (c *Client) open(ctx context.Context, method, path string, query url.Values, body io.Reader) (*http.Response, error) {
 	if c.dc != "" && !query.Has("dc") {
-		query = maps.Clone(query)
-		if query == nil {
-			query = url.Values{}
-		}
-		query.Set("dc", c.dc)
+		query = withParam(query, "dc", c.dc)
+	}
+	if c.stale && method == "GET" && !query.Has("consistent") {
+		query = withParam(query, "stale", "")
 	}
 	u := c.base
 	u.Path, u.RawQuery = u.Path+path, query.Encode()
@@ -216,6 +220,14 @@ func (c *Client) open(ctx context.Context, method, path string, query url.Values
 	}
 	maps.Copy(r.Header, c.header)
 	return c.http.Do(r)
+}
+
+// withParam returns a copy of query, which may be nil, with one parameter set.
+func withParam(query url.Values, name, value string) url.Values {
+	out := url.Values{}
+	maps.Copy(out, query)
+	out.Set(name, value)
+	return out
 }
 
 // do sends a request and returns the full response body. If the status is not 200, it

@@ -73,6 +73,7 @@ var aclSetAgentTokenCommand = command{
 	name:     "acl set-agent-token",
 	usage:    "[options] TYPE SECRET|@FILE|-",
 	synopsis: "set one of the agent's own tokens",
+	scope:    ownAgent,
 	about: `
 Sets a token that the agent itself uses. TYPE is default, agent, dns,
 recovery, replication or config_file_service_registration. Pass "" as the

@@ -66,7 +66,7 @@ func linkFlags[T any](fs *flag.FlagSet, k aclKind[T], withAppend bool, l *listOp
 func (k aclKind[T]) resolveLinks(ctx context.Context, c *invocation, links []client.Link) (err error) {
 	for i := 0; i < len(links) && err == nil; i++ {
 		if links[i].ID != "" {
-			links[i].ID, err = k.resolveID(ctx, c, links[i].ID, client.QueryOptions{})
+			links[i].ID, err = k.resolveID(ctx, c, links[i].ID)
 		}
 	}
 	return err

@@ -86,9 +86,10 @@ func (k aclKind[T]) create() command {
 func (k aclKind[T]) read() command {
 	about := fmt.Sprintf("Prints one %s.\n\n    $ praetor acl %s read %s", k.noun(), k.subcommand, k.example)
 	return k.command("read", about, func(fs *flag.FlagSet) action {
-		find, out := k.finder(fs), k.printer(fs)
+		find, out := k.finder(fs, false), k.printer(fs)
+		staleFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
-			v, err := find(ctx, c, readOptionsFromFlags(fs))
+			v, err := find(ctx, c)
 			return out.printResult(c, v, nil, err)
 		}
 	})
@@ -96,12 +97,12 @@ func (k aclKind[T]) read() command {
 
 func (k aclKind[T]) update() command {
 	return k.command("update", k.aboutUpdate, func(fs *flag.FlagSet) action {
-		find, applyFlags, out, replace := k.finder(fs), k.edit(fs, true), k.printer(fs), false
+		find, applyFlags, out, replace := k.finder(fs, true), k.edit(fs, true), k.printer(fs), false
 		if k.reset != nil {
 			fs.BoolVar(&replace, "no-merge", false, "clear the fields that are not specified")
 		}
 		return func(ctx context.Context, c *invocation) error {
-			v, err := find(ctx, c, client.QueryOptions{})
+			v, err := find(ctx, c)
 			if err != nil {
 				return err
 			}
@@ -121,9 +122,9 @@ func (k aclKind[T]) update() command {
 func (k aclKind[T]) delete() command {
 	about := fmt.Sprintf("Deletes one %s. This cannot be undone.\n\n    $ praetor acl %s delete %s", k.noun(), k.subcommand, k.example)
 	return k.command("delete", about, func(fs *flag.FlagSet) action {
-		find := k.finder(fs)
+		find := k.finder(fs, false)
 		return func(ctx context.Context, c *invocation) error {
-			v, err := find(ctx, c, client.QueryOptions{})
+			v, err := find(ctx, c)
 			if err != nil {
 				return err
 			}
@@ -140,11 +141,12 @@ func (k aclKind[T]) list() command {
 	about := fmt.Sprintf("Prints every %s.\n\n    $ praetor acl %s list", k.noun(), k.subcommand)
 	return k.command("list", about, func(fs *flag.FlagSet) action {
 		out, filters := k.printer(fs), url.Values{}
+		staleFlag(fs)
 		for option, parameter := range k.filters {
 			fs.Func(option, "list only entries for this `"+option+"`", func(s string) error { filters.Set(parameter, s); return nil })
 		}
 		return func(ctx context.Context, c *invocation) error {
-			all, _, err := k.table(c.client.ACL).List(ctx, filters, readOptionsFromFlags(fs))
+			all, _, err := k.table(c.client.ACL).List(ctx, filters, client.QueryOptions{})
 			if err != nil {
 				return err
 			}
@@ -154,8 +156,9 @@ func (k aclKind[T]) list() command {
 }
 
 // finder defines the flags that identify an object, and returns a function that fetches
-// the object.
-func (k aclKind[T]) finder(fs *flag.FlagSet) func(context.Context, *invocation, client.QueryOptions) (*T, error) {
+// the object. If canRename is true, -name together with -id is the object's new name.
+// Otherwise both must identify the same object.
+func (k aclKind[T]) finder(fs *flag.FlagSet, canRename bool) func(context.Context, *invocation) (*T, error) {
 	var id, name string
 	required, usage := "-"+k.idFlag, "`ID` or unique ID prefix of the "+k.noun()
 	if k.idFlag == "name" {
@@ -169,14 +172,20 @@ func (k aclKind[T]) finder(fs *flag.FlagSet) func(context.Context, *invocation, 
 		fs.StringVar(&name, "name", "", "`name` of the "+k.noun())
 		required += " or -name"
 	}
-	return func(ctx context.Context, c *invocation, o client.QueryOptions) (v *T, err error) {
-		switch {
-		case id != "":
-			if id, err = k.resolveID(ctx, c, id, o); err == nil {
-				v, _, err = k.table(c.client.ACL).Get(ctx, id, o)
+	return func(ctx context.Context, c *invocation) (v *T, err error) {
+		if id != "" {
+			if id, err = k.resolveID(ctx, c, id); err != nil {
+				return nil, err
 			}
+		}
+		switch {
+		case id != "" && (name == "" || canRename):
+			v, _, err = k.table(c.client.ACL).Get(ctx, id, client.QueryOptions{})
 		case name != "":
-			v, _, err = k.table(c.client.ACL).Named(ctx, name, o)
+			v, _, err = k.table(c.client.ACL).Named(ctx, name, client.QueryOptions{})
+			if err == nil && id != "" && !strings.EqualFold(k.id(v), id) {
+				return nil, usageError(fmt.Sprintf("-id and -name do not identify the same %s", k.noun()))
+			}
 		default:
 			err = usageError(required + " is required")
 		}
@@ -187,14 +196,14 @@ func (k aclKind[T]) finder(fs *flag.FlagSet) func(context.Context, *invocation, 
 var uuidPattern = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
 
 // resolveID expands an alias or a unique ID prefix to a full ID.
-func (k aclKind[T]) resolveID(ctx context.Context, c *invocation, prefix string, o client.QueryOptions) (string, error) {
+func (k aclKind[T]) resolveID(ctx context.Context, c *invocation, prefix string) (string, error) {
 	switch {
 	case k.aliases[prefix] != "":
 		return k.aliases[prefix], nil
 	case k.idFlag == "name" || uuidPattern.MatchString(prefix):
 		return prefix, nil
 	}
-	all, _, err := k.table(c.client.ACL).List(ctx, nil, o)
+	all, _, err := k.table(c.client.ACL).List(ctx, nil, client.QueryOptions{})
 	if err != nil {
 		return "", err
 	}
@@ -211,11 +220,6 @@ func (k aclKind[T]) resolveID(ctx context.Context, c *invocation, prefix string,
 		return found[0], nil
 	}
 	return "", fmt.Errorf("more than one %s matches the ID prefix %q: %s, %s", k.noun(), prefix, found[0], found[1])
-}
-
-// readOptionsFromFlags returns the query options that the -stale flag selects.
-func readOptionsFromFlags(fs *flag.FlagSet) client.QueryOptions {
-	return readOptions(fs.Lookup("stale").Value.String() == "true")
 }
 
 // copySetFlags copies the value of each flag that was set into its field.

@@ -20,6 +20,7 @@ Lists the built-in policy templates, which provide rules for common uses.
 
     $ praetor acl templated-policy list`,
 	options: onlyOptions(func(fs *flag.FlagSet) action {
+		staleFlag(fs)
 		asJSON := formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
 			all, err := c.client.ACL.Templates(ctx)
@@ -44,6 +45,7 @@ Prints a template's description and rules.
 
     $ praetor acl templated-policy read -name=builtin/dns`,
 	options: onlyOptions(func(fs *flag.FlagSet) action {
+		staleFlag(fs)
 		name := fs.String("name", "", "`name` of the template")
 		out := aclPrinter[client.PolicyTemplate]{formatTemplate, formatFlag(fs), fs.Bool("meta", false, "also print the schema of the template's variables")}
 		return func(ctx context.Context, c *invocation) error {

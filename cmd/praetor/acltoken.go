@@ -79,10 +79,10 @@ func createToken(fs *flag.FlagSet) action {
 }
 
 func cloneToken(fs *flag.FlagSet) action {
-	find, out := tokenKind.finder(fs), tokenKind.printer(fs)
+	find, out := tokenKind.finder(fs, false), tokenKind.printer(fs)
 	description := fs.String("description", "", "description `text` (default: the original token's)")
 	return func(ctx context.Context, c *invocation) error {
-		t, err := find(ctx, c, client.QueryOptions{})
+		t, err := find(ctx, c)
 		if err != nil {
 			return err
 		}
@@ -92,14 +92,15 @@ func cloneToken(fs *flag.FlagSet) action {
 }
 
 func readToken(fs *flag.FlagSet) action {
-	find, out := tokenKind.finder(fs), tokenKind.printer(fs)
+	find, out := tokenKind.finder(fs, false), tokenKind.printer(fs)
+	staleFlag(fs)
 	self := fs.Bool("self", false, "read the token that this command authenticates with")
 	expand := fs.Bool("expanded", false, "also print the token's policies and roles")
 	return func(ctx context.Context, c *invocation) error {
-		accessor, o := client.Self, readOptionsFromFlags(fs)
+		accessor, o := client.Self, client.QueryOptions{}
 		switch {
 		case !*self:
-			t, err := find(ctx, c, o)
+			t, err := find(ctx, c)
 			if err != nil || !*expand {
 				return out.printResult(c, t, nil, err)
 			}

@@ -16,17 +16,22 @@ var catalogDatacentersCommand = command{
 	name:     "catalog datacenters",
 	usage:    "[options]",
 	synopsis: "list the known datacenters",
+	scope:    allDatacenters,
 	about: `
 Lists all datacenters known to the agent.
 
     $ praetor catalog datacenters
     dc1`,
-	options: func(*flag.FlagSet) action {
+	options: func(fs *flag.FlagSet) action {
+		asJSON := formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
 			if err := noArguments(c); err != nil {
 				return err
 			}
 			list, err := c.client.Catalog.Datacenters(ctx)
+			if err == nil && *asJSON {
+				return printJSON(c.stdout, list)
+			}
 			for _, dc := range list {
 				fmt.Fprintln(c.stdout, dc)
 			}
@@ -55,17 +60,17 @@ nodes that were registered through the API.
 		service := fs.String("service", "", "list only nodes that run the service with this `name`")
 		o := listFlags(fs)
 		fs.StringVar(&o.Near, "near", "", "sort by round-trip time from this `node`; _agent means the agent's\nown node")
-		stale := staleFlag(fs)
+		stale, asJSON := staleFlag(fs), formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
 			if err := o.finish(c, *stale); err != nil {
 				return err
 			}
-			return catalogNodes(ctx, c, *service, *detailed, o.QueryOptions)
+			return catalogNodes(ctx, c, *service, *detailed, *asJSON, o.QueryOptions)
 		}
 	},
 }
 
-func catalogNodes(ctx context.Context, c *invocation, service string, detailed bool, o client.QueryOptions) error {
+func catalogNodes(ctx context.Context, c *invocation, service string, detailed, asJSON bool, o client.QueryOptions) error {
 	nodes, _, err := c.client.Catalog.Nodes(ctx, o)
 	if err != nil {
 		return err
@@ -80,25 +85,21 @@ func catalogNodes(ctx context.Context, c *invocation, service string, detailed b
 			return !slices.ContainsFunc(instances, func(i api.CatalogService) bool { return i.Node == n.Node })
 		})
 	}
-	if len(nodes) == 0 {
+	if len(nodes) == 0 && !asJSON {
 		fmt.Fprintln(c.stderr, "No nodes match the given query - try expanding your search")
 		return nil
 	}
-	rows := [][]string{{"Node", "ID", "Address", "DC"}}
+	header := []string{"Node", "ID", "Address", "DC"}
 	if detailed {
-		rows[0] = append(rows[0], "TaggedAddresses", "Meta")
+		header = append(header, "TaggedAddresses", "Meta")
 	}
-	for _, n := range nodes {
+	return printList(c.stdout, asJSON, nodes, header, func(n api.Node) []string {
 		if detailed {
-			rows = append(rows, []string{n.Node, n.ID, n.Address, n.Datacenter,
-				formatPairs(n.TaggedAddresses, ", "), formatPairs(n.Meta, ", ")})
-			continue
+			return []string{n.Node, n.ID, n.Address, n.Datacenter, formatPairs(n.TaggedAddresses, ", "), formatPairs(n.Meta, ", ")}
 		}
 		short, _, _ := strings.Cut(n.ID, "-")
-		rows = append(rows, []string{n.Node, short, n.Address, n.Datacenter})
-	}
-	printTable(c.stdout, rows)
-	return nil
+		return []string{n.Node, short, n.Address, n.Datacenter}
+	})
 }
 
 var catalogServicesCommand = command{
@@ -115,36 +116,40 @@ Lists every service that has at least one instance, healthy or not.
 		tags := fs.Bool("tags", false, "show the tags of each service")
 		node := fs.String("node", "", "list only services on the node with this `name`")
 		o := listFlags(fs)
-		stale := staleFlag(fs)
+		stale, asJSON := staleFlag(fs), formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
 			if err := o.finish(c, *stale); err != nil {
 				return err
 			}
-			return catalogServices(ctx, c, *node, *tags, o.QueryOptions)
+			return catalogServices(ctx, c, *node, *tags, *asJSON, o.QueryOptions)
 		}
 	},
 }
 
-func catalogServices(ctx context.Context, c *invocation, node string, tags bool, o client.QueryOptions) error {
+func catalogServices(ctx context.Context, c *invocation, node string, tags, asJSON bool, o client.QueryOptions) error {
 	services, err := listServices(ctx, c, node, o)
 	if err != nil {
 		return err
 	}
-	if len(services) == 0 {
+	if len(services) == 0 && !asJSON {
 		fmt.Fprintln(c.stderr, "No services match the given query - try expanding your search.")
 		return nil
 	}
-	var rows [][]string
-	for _, name := range slices.Sorted(maps.Keys(services)) {
-		row := []string{name}
-		if t := services[name]; tags && len(t) > 0 {
-			slices.Sort(t)
-			row = append(row, strings.Join(t, ","))
-		}
-		rows = append(rows, row)
+	type service struct {
+		Name string
+		Tags []string
 	}
-	printTable(c.stdout, rows)
-	return nil
+	var list []service
+	for _, name := range slices.Sorted(maps.Keys(services)) {
+		slices.Sort(services[name])
+		list = append(list, service{name, append([]string{}, services[name]...)})
+	}
+	return printList(c.stdout, asJSON, list, nil, func(s service) []string {
+		if tags && len(s.Tags) > 0 {
+			return []string{s.Name, strings.Join(s.Tags, ",")}
+		}
+		return []string{s.Name}
+	})
 }
 
 // listServices returns the names and tags of the services on node, or of all services
@@ -172,7 +177,7 @@ func listServices(ctx context.Context, c *invocation, node string, o client.Quer
 	return services, nil
 }
 
-// staleFlag defines -stale.
+// staleFlag defines -stale, which then applies to every read of the command.
 func staleFlag(fs *flag.FlagSet) *bool {
 	return fs.Bool("stale", false, "allow any server to respond, possibly with stale data; works even\nwithout a leader")
 }

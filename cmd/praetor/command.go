@@ -35,6 +35,8 @@ type command struct {
 	// failureCode, if not 0, replaces exitFailed, to which the command gives another
 	// meaning.
 	failureCode int
+	// scope says what -datacenter means to the command.
+	scope scope
 }
 
 // An action runs a command after its flags have been parsed.
@@ -44,6 +46,7 @@ type action func(ctx context.Context, c *invocation) error
 type invocation struct {
 	streams
 	args   []string       // positional arguments
+	flags  *flag.FlagSet  // already parsed
 	client *client.Client // nil for a local command
 
 	tokenOrigin string // flag or environment variable that supplied the token, or ""
@@ -72,7 +75,7 @@ func (cmd command) run(ctx context.Context, args []string, s streams) int {
 	act := cmd.options(fs)
 	var conn connection
 	if !cmd.local {
-		conn.register(fs)
+		conn.register(fs, cmd.scope)
 	}
 	err := fs.Parse(args)
 	switch {
@@ -82,9 +85,9 @@ func (cmd command) run(ctx context.Context, args []string, s streams) int {
 	case err != nil:
 		return cmd.report(usageError(err.Error()), conn, s)
 	}
-	inv := &invocation{streams: s, args: fs.Args()}
+	inv := &invocation{streams: s, args: fs.Args(), flags: fs}
 	if !cmd.local {
-		if err := conn.checkNamespace(cmd.name); err != nil {
+		if err := conn.checkTenant(inv); err != nil {
 			return cmd.report(usageError(err.Error()), conn, s)
 		}
 		if inv.tokenOrigin, err = conn.findToken(fs); err != nil {
@@ -93,7 +96,11 @@ func (cmd command) run(ctx context.Context, args []string, s streams) int {
 		if inv.client, err = conn.newClient(fs); err != nil {
 			return cmd.report(usageError(err.Error()), conn, s)
 		}
+		conn.warnIgnored(inv, cmd.scope)
 		conn.address = inv.client.Address()
+		if err := inv.checkDatacenter(ctx, cmd.scope); err != nil {
+			return cmd.report(err, conn, s)
+		}
 	}
 	return cmd.report(act(ctx, inv), conn, s)
 }

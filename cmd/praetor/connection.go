@@ -30,41 +30,69 @@ type connection struct {
 	datacenter string // -datacenter
 	tls        tlsOptions
 	namespace  string // -namespace
+	partition  string // -partition
+
+	honorsStale bool // the command defines -stale itself
 }
 
-func (c *connection) register(fs *flag.FlagSet) {
+// register defines the connection flags after the command's own. A flag with no usage
+// text is hidden from help.
+func (c *connection) register(fs *flag.FlagSet, s scope) {
 	fs.StringVar(&c.address, "http-addr", "",
 		"`address` of the agent's HTTP API: HOST:PORT, a URL or unix://PATH\n(default: $CONSUL_HTTP_ADDR, or 127.0.0.1:8500). For HTTPS, -ca-file,\n-ca-path, -client-cert, -client-key and -tls-server-name work as in\nConsul")
-	fs.StringVar(&c.rpcAddress, "rpc-addr", "",
-		"legacy form of -http-addr: the agent's RPC `address` as used by Consul\nin 2014. 100 is added to the port, so HOST:8400 means HOST:8500")
+	fs.StringVar(&c.rpcAddress, "rpc-addr", "", "") // obsolete; see rpcPortOffset
 	fs.StringVar(&c.token, "token", "",
 		"ACL `token` to authenticate with (default: $CONSUL_HTTP_TOKEN)")
 	fs.StringVar(&c.tokenFile, "token-file", "",
 		"`file` containing the ACL token (default: $CONSUL_HTTP_TOKEN_FILE)")
-	fs.StringVar(&c.datacenter, "datacenter", "",
-		"`name` of the datacenter to query (default: the agent's datacenter)")
+	fs.StringVar(&c.datacenter, "datacenter", "", map[scope]string{
+		oneDatacenter: "`name` of the datacenter to query (default: the agent's datacenter)",
+		scopeByFlags:  "`name` of a datacenter, where that applies (default: the agent's)",
+	}[s])
 	c.tls.register(fs)
-	// Scripts written for Consul pass these flags to any command. They are hidden from
-	// help.
 	fs.StringVar(&c.namespace, "namespace", os.Getenv("CONSUL_NAMESPACE"), "")
 	if fs.Lookup("ns") == nil {
 		fs.StringVar(&c.namespace, "ns", c.namespace, "")
 	}
-	fs.String("partition", "", "")
-	if fs.Lookup("stale") == nil {
+	fs.StringVar(&c.partition, "partition", "", "")
+	if c.honorsStale = fs.Lookup("stale") != nil; !c.honorsStale {
 		fs.Bool("stale", false, "")
 	}
 }
 
-// checkNamespace returns an error if the command would operate on a non-default
-// namespace. Ignoring the namespace would mix its keys and services with everyone
-// else's.
-func (c *connection) checkNamespace(command string) error {
-	group, _, _ := strings.Cut(command, " ")
-	if c.namespace == "" || c.namespace == "default" || !slices.Contains([]string{"acl", "kv", "lock", "session", "services", "catalog", "watch"}, group) {
-		return nil
+// checkTenant returns an error if the command would operate on a non-default namespace or
+// partition. Ignoring either would mix its keys and services with everyone else's.
+func (c *connection) checkTenant(inv *invocation) error {
+	group, _, _ := strings.Cut(inv.flags.Name(), " ")
+	switch {
+	case c.partition != "" && c.partition != "default":
+		return fmt.Errorf("cannot use partition %q: partitions are not supported; omit -partition", c.partition)
+	case c.namespace == "" || c.namespace == "default":
+	case slices.Contains([]string{"acl", "kv", "lock", "session", "services", "catalog", "watch"}, group):
+		return fmt.Errorf("cannot use namespace %q: namespaces are not supported; omit -namespace and unset $CONSUL_NAMESPACE", c.namespace)
+	case slices.Contains([]string{"maint", "login", "logout", "status", "history"}, group):
+		return inv.rejectFlags("because namespaces are not supported", "namespace", "ns")
+	default:
+		inv.warnIgnored("on this command", "namespace", "ns")
 	}
-	return fmt.Errorf("cannot use namespace %q: namespaces are not supported; omit -namespace and unset $CONSUL_NAMESPACE", c.namespace)
+	return nil
+}
+
+// warnIgnored warns about the connection flags that have no effect.
+func (c *connection) warnIgnored(inv *invocation, s scope) {
+	// An agent answers for itself without a leader, which is all that -stale asks for.
+	if !c.honorsStale && s != ownAgent && s != allDatacenters {
+		inv.warnIgnored("on this command", "stale")
+	}
+	if c.address != "" {
+		inv.warnIgnored("with -http-addr", "rpc-addr")
+	}
+	if inv.tokenOrigin == "-token-file" && isFlagSet(inv.flags, "token") {
+		fmt.Fprintln(inv.stderr, "Warning: -token has no effect with -token-file")
+	}
+	if !inv.client.UsesTLS() {
+		inv.warnIgnored("because the address does not start with https://", "ca-file", "ca-path", "client-cert", "client-key", "tls-server-name")
+	}
 }
 
 // anonymousSecret selects the anonymous token. A request with no token at all would use
@@ -115,7 +143,8 @@ func (c *connection) findToken(fs *flag.FlagSet) (origin string, err error) {
 
 // newClient returns a client for the agent. It does not open a connection.
 func (c *connection) newClient(fs *flag.FlagSet) (*client.Client, error) {
-	if c.address == "" && c.rpcAddress != "" {
+	address := c.address
+	if address == "" && c.rpcAddress != "" {
 		host, port, err := net.SplitHostPort(c.rpcAddress)
 		if err != nil {
 			return nil, fmt.Errorf("-rpc-addr %q: expected HOST:PORT", c.rpcAddress)
@@ -124,13 +153,14 @@ func (c *connection) newClient(fs *flag.FlagSet) (*client.Client, error) {
 		if err != nil || p < 1 || p > 65535-rpcPortOffset {
 			return nil, fmt.Errorf("-rpc-addr %q: expected a port between 1 and %d", c.rpcAddress, 65535-rpcPortOffset)
 		}
-		c.address = net.JoinHostPort(host, strconv.Itoa(p+rpcPortOffset))
+		address = net.JoinHostPort(host, strconv.Itoa(p+rpcPortOffset))
 	}
 	tls, err := c.tls.config(fs)
 	if err != nil {
 		return nil, err
 	}
-	return client.New(client.Config{Address: c.address, Token: c.token, Datacenter: c.datacenter, TLS: tls})
+	stale := c.honorsStale && fs.Lookup("stale").Value.String() == "true"
+	return client.New(client.Config{Address: address, Token: c.token, Datacenter: c.datacenter, Stale: stale, TLS: tls})
 }
 
 // explain turns a client error into a message that tells the user what to do. An error

@@ -26,6 +26,7 @@ var debugCommand = command{
 	name:     "debug",
 	usage:    "[options]",
 	synopsis: "capture agent diagnostics for a bug report",
+	scope:    ownAgent,
 	about: `
 Monitors the agent for a period of time and saves an archive with its
 configuration, host information, members, debug log and periodic metrics. If

@@ -12,6 +12,7 @@ var infoCommand = command{
 	name:     "info",
 	usage:    "[options]",
 	synopsis: "show the agent's statistics by subsystem",
+	scope:    ownAgent,
 	about: `
 Shows the local agent's statistics, such as the number of checks and services
 and, on a server, the state of Raft.
@@ -24,7 +25,8 @@ and, on a server, the state of Raft.
     	applied_index = 45832
     	state = Leader
     	term = 4`,
-	options: func(*flag.FlagSet) action {
+	options: func(fs *flag.FlagSet) action {
+		asJSON := formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
 			if err := noArguments(c); err != nil {
 				return err
@@ -32,6 +34,9 @@ and, on a server, the state of Raft.
 			self, err := c.client.Agent.Self(ctx)
 			if err != nil {
 				return err
+			}
+			if *asJSON {
+				return printJSON(c.stdout, self.Stats)
 			}
 			for _, group := range slices.Sorted(maps.Keys(self.Stats)) {
 				fmt.Fprintf(c.stdout, "%s:\n", group)

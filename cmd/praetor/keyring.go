@@ -76,16 +76,18 @@ member that missed -install needs it there to rejoin.`,
 		fs.StringVar(&k.install, "install", "", "install a new `KEY`")
 		fs.StringVar(&k.use, "use", "", "make an installed `KEY` the primary key")
 		fs.StringVar(&k.remove, "remove", "", "remove a `KEY` other than the primary key")
-		fs.Int("relay-factor", 0, "ignored; accepted for compatibility with Consul")
+		fs.Int("relay-factor", 0, "")
+		k.asJSON = formatFlag(fs)
 		return k.run
 	},
 }
 
 // keyringOptions holds the flags of the keyring command. Every field except localOnly
-// is an action, and exactly one action must be set.
+// and asJSON is an action, and exactly one action must be set.
 type keyringOptions struct {
 	list, listPrimary, localOnly bool
 	install, use, remove         string
+	asJSON                       *bool
 }
 
 func (k *keyringOptions) run(ctx context.Context, c *invocation) error {
@@ -103,7 +105,10 @@ func (k *keyringOptions) run(ctx context.Context, c *invocation) error {
 		return usageError("exactly one of -list, -list-primary, -install, -use and -remove is required")
 	case k.localOnly && !k.list && !k.listPrimary:
 		return usageError("-local-only requires -list or -list-primary: key changes always apply to all datacenters")
+	case *k.asJSON && !k.list && !k.listPrimary:
+		return usageError("-format=json requires -list or -list-primary")
 	}
+	c.warnIgnored("in Praetor", "relay-factor")
 	operator := c.client.Operator
 	switch {
 	case k.install != "":
@@ -113,11 +118,21 @@ func (k *keyringOptions) run(ctx context.Context, c *invocation) error {
 	case k.remove != "":
 		return changeKeyring(ctx, c, "Removing", operator.KeyringRemove, k.remove)
 	}
-	fmt.Fprintln(c.stdout, "==> Gathering installed encryption keys...")
+	if !*k.asJSON {
+		fmt.Fprintln(c.stdout, "==> Gathering installed encryption keys...")
+	}
 	rings, err := operator.Keyrings(ctx, k.localOnly)
+	if k.listPrimary {
+		for i := range rings {
+			rings[i].Keys = rings[i].PrimaryKeys
+		}
+	}
+	if err == nil && *k.asJSON {
+		return printJSON(c.stdout, rings)
+	}
 	for _, r := range rings {
 		if k.listPrimary {
-			r.Keys, r.PrimaryKeys = r.PrimaryKeys, nil
+			r.PrimaryKeys = nil
 		}
 		printKeyring(c, r)
 	}

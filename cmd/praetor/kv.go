@@ -50,14 +50,21 @@ shows the -after option that continues the listing.
 		fs.BoolVar(&o.base64, "base64", false, "show values in base64")
 		fs.IntVar(&o.page.Limit, "limit", 0, "with -keys or -recurse, print at most this `number` of keys")
 		fs.StringVar(&o.page.After, "after", "", "with -keys or -recurse, start after the `key` with this full name")
-		stale := staleFlag(fs)
+		stale, asJSON := staleFlag(fs), formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
 			switch hasLimit := isFlagSet(fs, "limit"); {
 			case (hasLimit || isFlagSet(fs, "after")) && !o.keys && !o.recurse:
 				return usageError("-limit and -after require -keys or -recurse")
 			case hasLimit && o.page.Limit < 1:
 				return usageError("-limit must be at least 1")
+			case o.keys:
+				c.warnIgnored("with -keys, which prints only names", "detailed", "base64")
+			case o.recurse && o.separator != "" && isFlagSet(fs, "separator"):
+				return usageError("-separator requires -keys")
+			case !o.recurse:
+				c.warnIgnored("without -keys", "separator")
 			}
+			o.asJSON = *asJSON
 			o.page.After = strings.TrimPrefix(o.page.After, "/") // like the key
 			o.queryOptions = readOptions(*stale)
 			if o.recurse && !isFlagSet(fs, "separator") {
@@ -69,10 +76,10 @@ shows the -after option that continues the listing.
 }
 
 type kvGetOptions struct {
-	recurse, keys, detailed, base64 bool
-	separator                       string
-	page                            client.PageOptions
-	queryOptions                    client.QueryOptions
+	recurse, keys, detailed, base64, asJSON bool
+	separator                               string
+	page                                    client.PageOptions
+	queryOptions                            client.QueryOptions
 }
 
 func kvGet(ctx context.Context, c *invocation, o kvGetOptions) error {
@@ -83,13 +90,20 @@ func kvGet(ctx context.Context, c *invocation, o kvGetOptions) error {
 	switch {
 	case o.keys:
 		page, _, err := c.client.KV.KeysPage(ctx, key, o.separator, o.page, o.queryOptions)
+		defer printNextPage(c, page.Next)
+		if err == nil && o.asJSON {
+			return printJSON(c.stdout, page.Items)
+		}
 		for _, name := range page.Items {
 			fmt.Fprintln(c.stdout, name)
 		}
-		printNextPage(c, page.Next)
 		return err
 	case o.recurse:
 		page, _, err := c.client.KV.ListPage(ctx, key, o.page, o.queryOptions)
+		defer printNextPage(c, page.Next)
+		if err == nil && o.asJSON {
+			return printJSON(c.stdout, page.Items)
+		}
 		for i, e := range page.Items {
 			switch {
 			case !o.detailed:
@@ -100,7 +114,6 @@ func kvGet(ctx context.Context, c *invocation, o kvGetOptions) error {
 			}
 			o.printDetails(c, e)
 		}
-		printNextPage(c, page.Next)
 		return err
 	}
 	e, _, err := c.client.KV.Get(ctx, key, o.queryOptions)
@@ -109,6 +122,8 @@ func kvGet(ctx context.Context, c *invocation, o kvGetOptions) error {
 		return err
 	case e == nil:
 		return fmt.Errorf("No key exists at: %s", key)
+	case o.asJSON:
+		return printJSON(c.stdout, e)
 	case o.detailed:
 		o.printDetails(c, *e)
 	default:
@@ -241,6 +256,9 @@ func kvPut(ctx context.Context, c *invocation, e kv.Entry, mode string, decode, 
 		return err
 	}
 	if len(c.args) == 2 {
+		if c.looksLikeFlag(c.args[1]) {
+			c.warn([]string{"the value looks like an option but is stored as it is; options must come before the key"})
+		}
 		if e.Value, err = readData(c.args[1], c.stdin); err != nil {
 			return err
 		}

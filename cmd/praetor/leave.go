@@ -13,6 +13,7 @@ var leaveCommand = command{
 	name:     "leave",
 	usage:    "[options]",
 	synopsis: "gracefully leave the cluster and stop",
+	scope:    ownAgent,
 	about: `
 Makes the local agent leave the cluster gracefully and stop. The other agents
 remove it and its services immediately, without reporting a failure. An agent
@@ -60,6 +61,7 @@ var forceLeaveCommand = command{
 	name:     "force-leave",
 	usage:    "[options] [NODE]",
 	synopsis: "mark a failed member as left",
+	scope:    scopeByFlags,
 	about: `
 Marks a failed member that will not return as "left", so that its services
 are removed now instead of after 72 hours. A member that is still alive
@@ -82,7 +84,7 @@ node, and run the command against a server.
 		fs.BoolVar(&o.wan, "wan", false, "remove the node, given as NODE.DATACENTER, from the WAN pool")
 		fs.BoolVar(&o.force, "force", false, "with -datacenter, proceed even if some of its servers are alive;\nlive servers are not removed")
 		return func(ctx context.Context, c *invocation) error {
-			o.datacenter = fs.Lookup("datacenter").Value.String()
+			o.datacenter = c.client.Datacenter()
 			return forceLeave(ctx, c, o)
 		}
 	},
@@ -105,6 +107,14 @@ func forceLeave(ctx context.Context, c *invocation, o forceLeaveOptions) error {
 		return usageError("specify one member name, or -datacenter for all servers in a datacenter")
 	case o.wan && !strings.Contains(nodes[0], "."):
 		return usageError(fmt.Sprintf("with -wan, expected NODE.DATACENTER, got %q", nodes[0]))
+	case !strings.HasSuffix(strings.ToLower(nodes[0]), "."+strings.ToLower(o.datacenter)):
+		// Without the suffix, the name refers to a member of the agent's own datacenter.
+		if err := c.checkDatacenter(ctx, ownAgent); err != nil {
+			return err
+		}
+	}
+	if len(c.args) > 0 {
+		c.warnIgnored("with a member name", "force")
 	}
 	for _, n := range nodes {
 		err := c.client.Agent.ForceLeave(ctx, n, o.prune)

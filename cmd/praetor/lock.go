@@ -46,7 +46,7 @@ itself fails, the failure is reported and the exit status is 0, or 2 with
 		fs.DurationVar(&o.timeout, "timeout", 0, "maximum time to wait for the lock; 0 means forever")
 		fs.DurationVar(&o.timeout, "try", 0, "alias for -timeout")
 		fs.BoolVar(&o.verbose, "verbose", false, "print progress messages")
-		fs.Int("monitor-retry", 3, "ignored; errors cause the lock to be lost only if it cannot be\nconfirmed for 10 seconds")
+		fs.Int("monitor-retry", 3, "")
 		return func(ctx context.Context, c *invocation) error { return lock(ctx, c, o) }
 	},
 }
@@ -71,6 +71,7 @@ func lock(ctx context.Context, c *invocation, o lockOptions) error {
 	case o.timeout < 0:
 		return usageError("-timeout: expected a positive duration")
 	}
+	c.warnIgnored("because the lock is kept until it cannot be confirmed for 10 seconds", "monitor-retry")
 	ctx, stop := signal.NotifyContext(ctx, interruptSignals()...)
 	defer stop()
 	// Ctrl-Z would suspend this process but not the command, which is in another

@@ -26,7 +26,7 @@ secret of the resulting ACL token to a file that only its owner can read.
 		fs.StringVar(&o.bearerFile, "bearer-token-file", "", "`file` containing the bearer token")
 		fs.StringVar(&o.sinkFile, "token-sink-file", "", "`file` to write the new token's secret to")
 		fs.Var(&o.meta, "meta", "`KEY=VALUE` to add to the token's description; may be repeated")
-		fs.String("type", "", "") // ignored; the auth method determines the type
+		fs.String("type", "", "")
 		return o.login
 	}),
 }
@@ -40,6 +40,7 @@ func (o *loginOptions) login(ctx context.Context, c *invocation) error {
 	if o.method == "" || o.bearerFile == "" || o.sinkFile == "" {
 		return usageError("-method, -bearer-token-file and -token-sink-file are required")
 	}
+	c.warnIgnored("because the auth method determines the type", "type")
 	bearer, err := readSecret(c, "@"+o.bearerFile)
 	if err != nil {
 		return fmt.Errorf("-bearer-token-file: %w", err)

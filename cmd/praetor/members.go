@@ -20,6 +20,7 @@ var membersCommand = command{
 	name:     "members",
 	usage:    "[options]",
 	synopsis: "list the members of the cluster",
+	scope:    scopeByFlags,
 	about: `
 Lists the agents that the local agent knows about through gossip, with their
 status: alive, left (departed gracefully) or failed (stopped responding).
@@ -39,24 +40,36 @@ Exits with status 2 if no member matches.`,
 		filterFlag(fs, &o.filter)
 		fs.StringVar(&o.status, "status", ".*", "list only members whose status matches this `regexp`,\nsuch as 'failed|left'")
 		fs.BoolVar(&o.wan, "wan", false, "list the servers in the WAN pool (the request goes to a server)")
-		fs.String("segment", "", "") // ignored; there is only one segment
+		fs.StringVar(&o.segment, "segment", "", "")
+		asJSON := formatFlag(fs)
 		check := fs.Bool("check", false, "with -wan, test gossip and RPC connectivity from the agent's server\nto every server in the WAN pool")
 		return func(ctx context.Context, c *invocation) error {
-			if *check {
-				return checkWANServers(ctx, c)
+			switch err := noArguments(c); {
+			case err != nil:
+				return err
+			case !slices.Contains([]string{"", "_all", "<default>"}, o.segment): // Consul's names for the only segment
+				return usageError("cannot use -segment because network segments are not supported")
+			case *check:
+				return checkWANServers(ctx, c, *asJSON)
 			}
-			return members(ctx, c, o)
+			return members(ctx, c, o, *asJSON)
 		}
 	},
 }
 
 type membersOptions struct {
-	filter, status string
-	wan, detailed  bool
+	filter, status, segment string
+	wan, detailed           bool
 }
 
-func members(ctx context.Context, c *invocation, o membersOptions) error {
-	if err := noArguments(c); err != nil {
+// listedMember is a member as -format=json shows it: with the status as a word.
+type listedMember struct {
+	api.Member
+	Status, Type string
+}
+
+func members(ctx context.Context, c *invocation, o membersOptions, asJSON bool) error {
+	if err := c.checkDatacenter(ctx, map[bool]scope{false: ownAgent, true: allDatacenters}[o.wan]); err != nil {
 		return err
 	}
 	statusPattern, err := regexp.Compile(o.status)
@@ -70,26 +83,28 @@ func members(ctx context.Context, c *invocation, o membersOptions) error {
 	if err != nil {
 		return err
 	}
-	list = slices.DeleteFunc(list, func(m api.Member) bool { return !statusPattern.MatchString(m.Status.String()) })
-	if len(list) == 0 {
+	var listed []listedMember
+	for _, m := range list {
+		if statusPattern.MatchString(m.Status.String()) {
+			listed = append(listed, listedMember{m, m.Status.String(), memberType(m)})
+		}
+	}
+	slices.SortFunc(listed, func(a, b listedMember) int { return cmp.Compare(a.Name, b.Name) })
+	header := []string{"Node", "Address", "Status", "Type", "Build", "Protocol", "DC"}
+	if o.detailed {
+		header = []string{"Node", "Address", "Status", "Tags"}
+	}
+	err = printList(c.stdout, asJSON, listed, header, func(m listedMember) []string {
+		row := []string{m.Name, net.JoinHostPort(m.Addr, strconv.Itoa(int(m.Port))), m.Status}
+		if o.detailed {
+			return append(row, formatPairs(m.Tags, ","))
+		}
+		return append(row, m.Type, releaseOf(m.Tags["build"]), fmt.Sprint(m.ProtocolCur), m.Tags["dc"])
+	})
+	if err == nil && len(listed) == 0 {
 		return errNegativeResult
 	}
-	slices.SortFunc(list, func(a, b api.Member) int { return cmp.Compare(a.Name, b.Name) })
-	rows := [][]string{{"Node", "Address", "Status", "Type", "Build", "Protocol", "DC"}}
-	if o.detailed {
-		rows = [][]string{{"Node", "Address", "Status", "Tags"}}
-	}
-	for _, m := range list {
-		row := []string{m.Name, net.JoinHostPort(m.Addr, strconv.Itoa(int(m.Port))), m.Status.String()}
-		if o.detailed {
-			row = append(row, formatPairs(m.Tags, ","))
-		} else {
-			row = append(row, memberType(m), releaseOf(m.Tags["build"]), fmt.Sprint(m.ProtocolCur), m.Tags["dc"])
-		}
-		rows = append(rows, row)
-	}
-	printTable(c.stdout, rows)
-	return nil
+	return err
 }
 
 // memberType returns "server" or "client" for the role tags "consul" and "node", which
@@ -109,6 +124,7 @@ var joinCommand = command{
 	name:     "join",
 	usage:    "[options] ADDRESS ...",
 	synopsis: "make the agent join a cluster",
+	scope:    ownAgent,
 	about: `
 Tells the local agent to join a cluster by contacting existing members. One
 address is enough; the agent discovers the other members through gossip.
@@ -144,6 +160,10 @@ func portHint(addr string, wan bool) string {
 func join(ctx context.Context, c *invocation, wan bool) error {
 	if len(c.args) == 0 {
 		return usageError("at least one address is required")
+	}
+	if i := slices.IndexFunc(c.args, c.looksLikeFlag); i >= 0 {
+		name, _, _ := strings.Cut(c.args[i], "=")
+		return usageError(name + " must come before the addresses")
 	}
 	joined := 0
 	var failures []string

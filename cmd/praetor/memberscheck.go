@@ -11,32 +11,41 @@ import (
 
 // checkWANServers prints which WAN servers are reachable from the server that handles
 // the request. If any are not, it returns an error that lists the ports to open.
-func checkWANServers(ctx context.Context, c *invocation) error {
+func checkWANServers(ctx context.Context, c *invocation, asJSON bool) error {
+	if err := c.rejectFlags("with -check, which tests every server", "filter", "status"); err != nil {
+		return err
+	}
+	c.warnIgnored("with -check", "detailed")
 	servers, err := c.client.Operator.WAN(ctx)
 	if err != nil {
 		return err
 	}
-	if len(servers) == 0 {
-		return errNegativeResult
-	}
 	slices.SortFunc(servers, func(a, b api.ServerReach) int { return strings.Compare(a.Node, b.Node) })
-	rows := [][]string{{"Node", "Status", "Gossip (UDP)", "Gossip (TCP)", "Requests (TCP)"}}
-	var advice []string
-	for _, s := range servers {
+	header := []string{"Node", "Status", "Gossip (UDP)", "Gossip (TCP)", "Requests (TCP)"}
+	err = printList(c.stdout, asJSON, servers, header, func(s api.ServerReach) []string {
 		row := []string{s.Node, s.Status}
 		for _, p := range s.Paths {
 			if p.Error == "" {
 				row = append(row, fmt.Sprintf("%.1f ms", p.Milliseconds))
-				continue
+			} else {
+				row = append(row, "failed")
 			}
-			row = append(row, "failed")
-			advice = append(advice, fmt.Sprintf("%s: %s failed at %s (%s): %s", s.Node, p.For, p.Address, strings.ToUpper(p.Network), p.Error))
 		}
-		rows = append(rows, row)
+		return row
+	})
+	var advice []string
+	for _, s := range servers {
+		for _, p := range s.Paths {
+			if p.Error != "" {
+				advice = append(advice, fmt.Sprintf("%s: %s failed at %s (%s): %s", s.Node, p.For, p.Address, strings.ToUpper(p.Network), p.Error))
+			}
+		}
 	}
-	printTable(c.stdout, rows)
-	if len(advice) == 0 {
-		return nil
+	switch {
+	case err == nil && len(servers) == 0:
+		return errNegativeResult
+	case len(advice) == 0:
+		return err
 	}
 	return fmt.Errorf(unreachableFormat, strings.Join(advice, "\n  "))
 }

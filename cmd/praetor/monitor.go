@@ -12,6 +12,7 @@ var monitorCommand = command{
 	name:     "monitor",
 	usage:    "[options]",
 	synopsis: "stream the agent's log",
+	scope:    ownAgent,
 	about: `
 Streams the agent's log until interrupted or until the agent exits. The level
 may be more verbose than the agent's own log level.

@@ -31,7 +31,9 @@ setting, see 'praetor operator autopilot set-config -h'.
     MaxTrailingLogs = 250
     MinQuorum = 0
     ServerStabilizationTime = 10s`,
-	options: func(*flag.FlagSet) action {
+	options: func(fs *flag.FlagSet) action {
+		staleFlag(fs)
+		asJSON := formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
 			if err := noArguments(c); err != nil {
 				return err
@@ -39,6 +41,9 @@ setting, see 'praetor operator autopilot set-config -h'.
 			cfg, err := c.client.Operator.Autopilot(ctx)
 			if err != nil {
 				return err
+			}
+			if *asJSON {
+				return printJSON(c.stdout, cfg)
 			}
 			fmt.Fprintf(c.stdout, "CleanupDeadServers = %v\nLastContactThreshold = %v\nMaxTrailingLogs = %d\nMinQuorum = %d\nServerStabilizationTime = %v\n",
 				cfg.CleanupDeadServers, cfg.LastContactThreshold, cfg.MaxTrailingLogs, cfg.MinQuorum, cfg.ServerStabilizationTime)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -25,7 +24,8 @@ that claim the name and are waiting to be accepted.
     dc2         c59e2ab0146f7d38  0      waiting   n5.dc2
 
 The status is "removed" if all servers have left. The name stays reserved.`,
-	options: func(*flag.FlagSet) action {
+	options: func(fs *flag.FlagSet) action {
+		asJSON := formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
 			if err := noArguments(c); err != nil {
 				return err
@@ -34,10 +34,10 @@ The status is "removed" if all servers have left. The name stays reserved.`,
 			if err != nil {
 				return err
 			}
-			rows := [][]string{{"Datacenter", "Cluster", "Epoch", "Status", "Servers"}}
+			var claims []datacenterClaim
 			for _, dc := range all {
 				add := func(cluster api.DatacenterCluster, status string) {
-					rows = append(rows, []string{dc.Name, cmp.Or(cluster.Cluster, "-"), cluster.Epoch, status, cmp.Or(strings.Join(cluster.Servers, ","), "-")})
+					claims = append(claims, datacenterClaim{dc.Name, cluster.Cluster, cluster.Epoch, status, append([]string{}, cluster.Servers...)})
 				}
 				switch {
 				case dc.Cluster == "":
@@ -51,10 +51,18 @@ The status is "removed" if all servers have left. The name stays reserved.`,
 					add(cluster, "waiting")
 				}
 			}
-			printTable(c.stdout, rows)
-			return nil
+			header := []string{"Datacenter", "Cluster", "Epoch", "Status", "Servers"}
+			return printList(c.stdout, *asJSON, claims, header, func(d datacenterClaim) []string {
+				return []string{d.Datacenter, orDash(d.Cluster), d.Epoch, d.Status, orDash(strings.Join(d.Servers, ","))}
+			})
 		}
 	},
+}
+
+// datacenterClaim is a cluster that owns a datacenter name or is waiting for it.
+type datacenterClaim struct {
+	Datacenter, Cluster, Epoch, Status string
+	Servers                            []string
 }
 
 var datacenterAcceptCommand = command{

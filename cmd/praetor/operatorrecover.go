@@ -61,10 +61,13 @@ server. -show and -save change nothing and work on a read-only disk.`,
 				return err
 			}
 			defer r.Close()
-			if *save != "" {
-				return saveVerified(c, *save, r.Save)
+			if *show || *save == "" {
+				showLog(c, r)
 			}
-			if showLog(c, r); *show {
+			switch {
+			case *save != "":
+				return saveVerified(c, *save, r.Save)
+			case *show:
 				return nil
 			}
 			return recoverAsSoleVoter(c, r, *yes)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -10,6 +11,7 @@ var usageCommand = command{
 	name:     "operator usage instances",
 	usage:    "[options]",
 	synopsis: "count nodes, services and their instances",
+	scope:    scopeByFlags,
 	about: `
 Counts the nodes, services and service instances in the catalog.
 
@@ -19,30 +21,50 @@ Counts the nodes, services and service instances in the catalog.
     dc2         5      3         9`,
 	options: func(fs *flag.FlagSet) action {
 		all := fs.Bool("all-datacenters", false, "query every datacenter")
-		// Consul's -billable and -connect are accepted but hidden and ignored.
-		fs.Bool("billable", false, "")
+		fs.Bool("billable", false, "") // in Consul, selects the counts that this command prints
 		fs.Bool("connect", false, "")
+		staleFlag(fs)
+		asJSON := formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
-			// The empty name selects the agent's own datacenter.
-			names, err := []string{""}, noArguments(c)
-			if err == nil && *all {
-				names, err = c.client.Catalog.Datacenters(ctx)
+			if err := cmp.Or(noArguments(c), c.rejectFlags("because there is no service mesh", "connect")); err != nil {
+				return err
 			}
+			list, err := countUsage(ctx, c, *all)
 			if err != nil {
 				return err
 			}
-			rows := [][]string{{"Datacenter", "Nodes", "Services", "Instances"}}
-			for _, name := range names {
-				resp, err := c.client.Operator.Usage(ctx, name)
-				if err != nil {
-					return err
-				}
-				for dc, u := range resp.Usage { // exactly one entry
-					rows = append(rows, []string{dc, fmt.Sprint(u.Nodes), fmt.Sprint(u.Services), fmt.Sprint(u.ServiceInstances)})
-				}
-			}
-			printTable(c.stdout, rows)
-			return nil
+			header := []string{"Datacenter", "Nodes", "Services", "Instances"}
+			return printList(c.stdout, *asJSON, list, header, func(u datacenterUsage) []string {
+				return []string{u.Datacenter, fmt.Sprint(u.Nodes), fmt.Sprint(u.Services), fmt.Sprint(u.Instances)}
+			})
 		}
 	},
+}
+
+// datacenterUsage is the size of one datacenter's catalog.
+type datacenterUsage struct {
+	Datacenter                 string
+	Nodes, Services, Instances int
+}
+
+func countUsage(ctx context.Context, c *invocation, all bool) (list []datacenterUsage, err error) {
+	names := []string{""} // the datacenter that -datacenter selects
+	if all {
+		if err := c.checkDatacenter(ctx, allDatacenters); err != nil {
+			return nil, err
+		}
+		if names, err = c.client.Catalog.Datacenters(ctx); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range names {
+		resp, err := c.client.Operator.Usage(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		for dc, u := range resp.Usage { // exactly one entry
+			list = append(list, datacenterUsage{dc, u.Nodes, u.Services, u.ServiceInstances})
+		}
+	}
+	return list, nil
 }

@@ -35,7 +35,7 @@ func formatFlag(fs *flag.FlagSet) *bool {
 }
 
 // printList prints items as a JSON array or, if asJSON is false, as a table with the
-// given header and one row per item. An empty table is omitted.
+// given header, if any, and one row per item. An empty table is omitted.
 func printList[T any](w io.Writer, asJSON bool, items []T, header []string, row func(T) []string) error {
 	if asJSON {
 		return printJSON(w, items)
@@ -43,7 +43,10 @@ func printList[T any](w io.Writer, asJSON bool, items []T, header []string, row 
 	if len(items) == 0 {
 		return nil
 	}
-	rows := [][]string{header}
+	var rows [][]string
+	if header != nil {
+		rows = append(rows, header)
+	}
 	for _, item := range items {
 		rows = append(rows, row(item))
 	}

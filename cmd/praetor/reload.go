@@ -10,6 +10,7 @@ var reloadCommand = command{
 	name:     "reload",
 	usage:    "[options]",
 	synopsis: "reload the agent's configuration",
+	scope:    ownAgent,
 	about: `
 Makes the local agent reload its configuration files, as SIGHUP does.
 Services and checks are added, updated and removed to match the files; those

@@ -13,6 +13,7 @@ var rttCommand = command{
 	name:     "rtt",
 	usage:    "[options] NODE [NODE]",
 	synopsis: "estimate the round-trip time between two nodes",
+	scope:    scopeByFlags,
 	about: `
 Estimates the round-trip time between two nodes from their network
 coordinates, without sending any packets between them. The second node
@@ -25,6 +26,7 @@ With -wan, the nodes are servers in any datacenter, such as n1.dc1. A node
 has no coordinate for the first few seconds after it starts.`,
 	options: func(fs *flag.FlagSet) action {
 		wan := fs.Bool("wan", false, "use WAN coordinates; specify nodes as NODE.DATACENTER")
+		staleFlag(fs)
 		return func(ctx context.Context, c *invocation) error { return rtt(ctx, c, *wan) }
 	},
 }
@@ -33,7 +35,15 @@ func rtt(ctx context.Context, c *invocation, wan bool) error {
 	if len(c.args) < 1 || len(c.args) > 2 {
 		return usageError(fmt.Sprintf("expected one or two node names, got %d", len(c.args)))
 	}
-	nodes := c.args
+	nodes, s := c.args, oneDatacenter
+	if wan {
+		s = allDatacenters
+	} else if len(nodes) == 1 { // the other node is the agent's own
+		s = ownAgent
+	}
+	if err := c.checkDatacenter(ctx, s); err != nil {
+		return err
+	}
 	if len(nodes) == 1 {
 		self, err := c.client.Agent.Self(ctx)
 		if err != nil {

@@ -18,6 +18,7 @@ var servicesRegisterCommand = command{
 	name:     "services register",
 	usage:    "[options] [FILE ...]",
 	synopsis: "register services with the agent",
+	scope:    ownAgent,
 	about: `
 Registers services with the agent: either one service described by the
 options, or every service in the given JSON or HCL definition files. Services
@@ -42,10 +43,13 @@ Services persist across agent restarts until you run 'services deregister'.`,
 			func(s string) error { return addTaggedAddress(&d, s) })
 		fs.Var((*keyValueFlag)(&d.Meta), "meta", "metadata as `KEY=VALUE`; may be repeated")
 		fs.StringVar(&d.Kind, "kind", "", "`kind` of service mesh proxy; stored but otherwise unused")
-		socket := fs.String("socket", "", "")
+		fs.String("socket", "", "")
 		return func(ctx context.Context, c *invocation) error {
-			if *socket != "" {
-				fmt.Fprintln(c.stderr, "Warning: -socket has no effect: only an address and a port are supported")
+			c.warnIgnored("because only an address and a port are supported", "socket")
+			if len(c.args) > 0 {
+				if err := c.rejectFlags("with a file: set it in the file", "id", "address", "port", "tag", "tagged-address", "meta", "kind"); err != nil {
+					return err
+				}
 			}
 			services, err := readDefinitions(c, d, "name", d.Name)
 			for i, s := range services {
@@ -78,6 +82,7 @@ var servicesDeregisterCommand = command{
 	name:     "services deregister",
 	usage:    "[options] [FILE ...]",
 	synopsis: "deregister services from the agent",
+	scope:    ownAgent,
 	about: `
 Deregisters a service and its checks from the agent, or every service in the
 given definition files. To remove a service defined in the agent's own

@@ -22,7 +22,7 @@ Lists all sessions, or the sessions on one node. Sessions hold locks on keys.
     adf4238a-882b-9ddc-4a9d-5b6758e4159e  web1  mailer  15s  15s    release`,
 	options: func(fs *flag.FlagSet) action {
 		node := fs.String("node", "", "list only sessions on the node with this `name`")
-		stale := staleFlag(fs)
+		stale, asJSON := staleFlag(fs), formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
 			if err := noArguments(c); err != nil {
 				return err
@@ -34,15 +34,13 @@ Lists all sessions, or the sessions on one node. Sessions hold locks on keys.
 				}
 			}
 			list, _, err := read(ctx, readOptions(*stale))
-			if err != nil || len(list) == 0 {
+			if err != nil {
 				return err
 			}
-			rows := [][]string{{"ID", "Node", "Name", "TTL", "Delay", "Behavior"}}
-			for _, s := range list {
-				rows = append(rows, []string{s.ID, orDash(s.Node), orDash(s.Name), orDash(s.TTL), s.LockDelay.String(), s.Behavior})
-			}
-			printTable(c.stdout, rows)
-			return nil
+			header := []string{"ID", "Node", "Name", "TTL", "Delay", "Behavior"}
+			return printList(c.stdout, *asJSON, list, header, func(s client.SessionEntry) []string {
+				return []string{s.ID, orDash(s.Node), orDash(s.Name), orDash(s.TTL), s.LockDelay.String(), s.Behavior}
+			})
 		}
 	},
 }
@@ -65,7 +63,7 @@ Shows a session, including the checks whose failure invalidates it.
 
 Exits with status 2 if the session does not exist.`,
 	options: func(fs *flag.FlagSet) action {
-		stale := staleFlag(fs)
+		stale, asJSON := staleFlag(fs), formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
 			id, err := sessionArgument(c)
 			if err != nil {
@@ -78,6 +76,8 @@ Exits with status 2 if the session does not exist.`,
 			case s == nil:
 				fmt.Fprintf(c.stderr, "There is no session %s\n", id)
 				return errNegativeResult
+			case *asJSON:
+				return printJSON(c.stdout, s)
 			}
 			checks := s.NodeChecks
 			for _, check := range s.ServiceChecks {

@@ -39,7 +39,7 @@ and anyone who has it can issue server certificates.
 		fs.StringVar(&o.Name, "common-name", "", "common `name` of the CA (default: a name with a random suffix)")
 		constrained := fs.Bool("name-constraint", false, "restrict the CA to signing names in the domain and localhost")
 		fs.Func("additional-name-constraint", "additional `domain` for -name-constraint; may be repeated", o.addName)
-		fs.String("cluster-id", "", "") // ignored; used by Consul's service mesh
+		fs.String("cluster-id", "", "")
 		return func(_ context.Context, c *invocation) error { return o.createCA(c, *constrained) }
 	},
 }
@@ -126,6 +126,7 @@ func (o *certOptions) addIP(s string) error {
 
 // finish normalizes and validates the flags common to both commands.
 func (o *certOptions) finish(c *invocation) error {
+	c.warnIgnored("because there is no service mesh", "cluster-id")
 	o.domain, o.dc = strings.ToLower(strings.TrimSuffix(o.domain, ".")), strings.ToLower(o.dc)
 	o.Lifetime = time.Duration(o.days) * 24 * time.Hour
 	switch {

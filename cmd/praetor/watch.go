@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"iter"
+	"maps"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -23,6 +24,7 @@ var watchCommand = command{
 	name:     "watch",
 	usage:    "[options] -type=TYPE [COMMAND [ARGUMENT ...]]",
 	synopsis: "run a command whenever data changes",
+	scope:    scopeByFlags,
 	about: `
 Watches keys, services, nodes, checks or events. Runs the command immediately
 and after every change, with the current state as JSON on its standard input,
@@ -46,15 +48,45 @@ agent is unreachable, the watch keeps retrying.`,
 		fs.BoolVar(&o.passingOnly, "passingonly", false, "for -type=service, include only instances whose checks all pass")
 		fs.StringVar(&o.state, "state", "", "for -type=checks, include only checks in this `state`:\npassing, warning, critical or any")
 		fs.StringVar(&o.event, "name", "", "event `name`, for -type=event (default: all events)")
-		fs.StringVar(&o.filter, "filter", "", "for lists, include only elements that match this `expression`")
+		fs.StringVar(&o.filter, "filter", "", "for nodes, services and checks, include only those that match this\n`expression`")
 		fs.BoolVar(&o.shell, "shell", true, "run the command in a shell")
 		stale := staleFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
+			if err := checkWatchFlags(ctx, c, o.kind); err != nil {
+				return err
+			}
 			o.queryOptions = readOptions(*stale)
 			o.queryOptions.Filter = o.filter
 			return watch(ctx, c, o)
 		}
 	},
+}
+
+// watchSelectors maps each type of watch to the flags that select its data.
+var watchSelectors = map[string][]string{
+	"key": {"key"}, "keyprefix": {"prefix"}, "services": {"filter"}, "nodes": {"filter"},
+	"service": {"service", "tag", "passingonly", "filter"}, "checks": {"service", "state", "filter"}, "event": {"name"},
+}
+
+// checkWatchFlags rejects the flags that do not apply to a type of watch. Ignoring one
+// would pass more data to the command than it expects.
+func checkWatchFlags(ctx context.Context, c *invocation, kind string) error {
+	allowed, ok := watchSelectors[kind]
+	if !ok {
+		return nil // reader reports it
+	}
+	others := slices.Concat(slices.Collect(maps.Values(watchSelectors))...)
+	others = slices.DeleteFunc(others, func(name string) bool { return slices.Contains(allowed, name) })
+	if err := c.rejectFlags("with -type="+kind, others...); err != nil {
+		return err
+	}
+	if len(c.args) == 0 {
+		c.warnIgnored("without a command", "shell")
+	}
+	if kind == "event" { // each agent keeps the events that it has received
+		return c.checkDatacenter(ctx, ownAgent)
+	}
+	return nil
 }
 
 type watchOptions struct {
