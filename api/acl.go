@@ -165,6 +165,11 @@ func (a *API) putACLRow(c *call, op acl.Op, r acl.Row) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if p, ok := r.(*acl.Policy); ok {
+		for _, warning := range acl.WildcardWarnings(p.Rules) {
+			c.warn(warning)
+		}
+	}
 	// The warnings are computed from this server's state, which must first include the
 	// write.
 	if a.cfg.Access.CatchUp(c.r.Context()) == nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 )
 
@@ -149,7 +150,7 @@ func defaultMaintenanceReason(service string) string {
 func (a *API) agentLogRoutes() []route {
 	return []route{
 		{path: "/v1/agent/host", audience: users, local: true, methods: []method{{"GET", "", operatorRead, a.agentHost}}},
-		{path: "/v1/agent/monitor", audience: users, local: true, methods: []method{{"GET", "loglevel logjson", agentRead, a.agentMonitor}}},
+		{path: "/v1/agent/monitor", audience: users, local: true, methods: []method{{"GET", "loglevel logjson recent", agentRead, a.agentMonitor}}},
 	}
 }
 
@@ -162,6 +163,11 @@ var LogLevels = map[string]slog.Level{
 	"warn": slog.LevelWarn, "warning": slog.LevelWarn, "err": slog.LevelError, "error": slog.LevelError,
 }
 
+// recentLogger is implemented by an Agent that keeps its latest log lines.
+type recentLogger interface {
+	RecentLog(level slog.Level) [][]byte
+}
+
 // agentMonitor streams the agent's log until the client disconnects.
 func (a *API) agentMonitor(c *call) (any, error) {
 	name := cmp.Or(c.params.text("loglevel"), "info")
@@ -170,11 +176,20 @@ func (a *API) agentMonitor(c *call) (any, error) {
 		return nil, Invalidf("Unknown log level: %s; expected trace, debug, info, warn or error", name)
 	}
 	asJSON := c.params.flag("logjson")
+	if asJSON && c.params.flag("recent") {
+		return nil, Invalidf("Cannot specify ?recent with ?logjson: recent lines are kept only as text")
+	}
 	c.w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	if asJSON {
 		c.w.Header().Set("Content-Type", "application/json")
 	}
 	return stream(func(ctx context.Context, write func([]byte) error) {
-		a.cfg.Agent.Monitor(ctx, level, asJSON, write)
+		a.cfg.Agent.Monitor(ctx, level, asJSON, func(line []byte) error {
+			// Reading the recent lines once the subscription is active leaves no gap.
+			if r, ok := a.cfg.Agent.(recentLogger); ok && line == nil && c.params.flag("recent") {
+				line = slices.Concat(r.RecentLog(level)...)
+			}
+			return write(line)
+		})
 	}), nil
 }

@@ -81,6 +81,9 @@ func (a *API) kvPut(c *call) (any, error) {
 		return nil, err
 	}
 	cmd := kv.Command{Op: kv.OpSet, Key: c.pathArg, Value: value, Flags: c.params.number("flags")}
+	if c.params.has("ttl") {
+		c.warn("ignored parameter ?ttl: keys do not expire; to delete one after a time, acquire it with a session that has a TTL and Behavior delete")
+	}
 	if err := setCondition(&cmd, c.params); err != nil {
 		return nil, err
 	}

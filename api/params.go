@@ -40,7 +40,7 @@ var knownParams = map[string]paramType{
 	"logjson": flag, "loglevel": text,
 	"merge-central-config": flag, "name": text, "near": text, "node": text,
 	"node-meta": pair, "note": text, "passing": flag,
-	"prune": flag, "raw": flag, "reason": text, "recurse": flag, "relay-factor": number, "release": text,
+	"prune": flag, "raw": flag, "reason": text, "recent": flag, "recurse": flag, "relay-factor": number, "release": text,
 	"replace-existing-checks": flag, "segment": text, "separator": text, "service": text, "sg": text, "tag": text,
 	"wan": flag,
 
@@ -67,7 +67,7 @@ const blankAllowedParams = "index limit max_stale relay-factor wait"
 
 // ignorableOnDelete lists the parameters that a delete can safely ignore, because they
 // would not limit what is deleted.
-const ignorableOnDelete = "connect format global hash merge-central-config near pretty raw relay-factor"
+const ignorableOnDelete = "connect format global hash merge-central-config near pretty raw recent relay-factor"
 
 // writeGuards lists the parameters that must not be ignored on a write, because the
 // write could then overwrite a value unintentionally.

@@ -153,13 +153,18 @@ func (a Agent) Maintenance(ctx context.Context, service string, on bool, reason 
 // "trace", "debug", "info", "warn" or "error". Monitor returns when ctx is done or the
 // agent stops; in the latter case the error is nil.
 func (a Agent) Monitor(ctx context.Context, level string, json bool, w io.Writer) error {
+	return a.monitor(ctx, level, flagQuery("logjson", json), w)
+}
+
+// MonitorWithRecent is like Monitor in text format, but starts with the lines that the
+// agent has logged recently. Agents of earlier releases send only new lines.
+func (a Agent) MonitorWithRecent(ctx context.Context, level string, w io.Writer) error {
+	return a.monitor(ctx, level, flagQuery("recent", true), w)
+}
+
+func (a Agent) monitor(ctx context.Context, level string, query url.Values, w io.Writer) error {
 	const path = "/v1/agent/monitor"
-	query := flagQuery("logjson", json)
-	if query == nil {
-		query = url.Values{}
-	}
-	query.Set("loglevel", level)
-	resp, err := a.c.open(ctx, "GET", path, query, nil)
+	resp, err := a.c.open(ctx, "GET", path, withParam(query, "loglevel", level), nil)
 	if err != nil {
 		return err
 	}

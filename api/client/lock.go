@@ -44,7 +44,17 @@ type LockOptions struct {
 	// retried, such as the cluster having no leader.
 	Failed func(error)
 
+	// Waiting, if not nil, is called whenever the lock is found to be unavailable, with the
+	// sorted IDs of the sessions that hold it. There are none during a lock-delay.
+	Waiting func(sessions []string)
+
 	retryUnreachable bool // retry even if the agent is unreachable on the first attempt
+}
+
+func (o LockOptions) reportHolders(sessions ...string) {
+	if o.Waiting != nil {
+		o.Waiting(sessions)
+	}
 }
 
 // reportAndWait reports err and waits before the next attempt. It returns false if ctx
@@ -205,6 +215,7 @@ func (l *Lock) acquire(ctx context.Context, e kv.Entry, lockOpts LockOptions) (i
 			return meta.Index, nil
 		case err == nil && cur != nil && cur.Session != "":
 			retry.reset()
+			lockOpts.reportHolders(cur.Session)
 			o.Index, o.Wait = meta.Index, 0 // block until the key changes
 			continue
 		}
@@ -217,6 +228,9 @@ func (l *Lock) acquire(ctx context.Context, e kv.Entry, lockOpts LockOptions) (i
 			// Reread the key without blocking to learn the fence.
 			o.Index = 0
 		case err == nil: // another client won the race, or a lock-delay is in effect
+			if o.Wait != 0 { // refused twice with no holder in between, so it was no race
+				lockOpts.reportHolders()
+			}
 			retry.reset()
 			o.Index, o.Wait = meta.Index, jitter(lockDelayPollInterval)
 		case !isTransient(err):

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"praetor/kv"
@@ -141,6 +142,7 @@ func (s *semaphore) acquire(ctx context.Context, lockOpts LockOptions) (index ui
 			s.fence = modifyIndex
 			return meta.Index, nil
 		case len(state.Holders) >= s.limit:
+			lockOpts.reportHolders(slices.Sorted(maps.Keys(state.Holders))...)
 			o.Index = meta.Index // block until something changes
 		default:
 			state.Holders[s.session] = true

@@ -2,12 +2,14 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"log/slog"
+	"net/netip"
 	"os"
 	"os/signal"
 	"strconv"
@@ -249,6 +251,9 @@ func printBanner(out io.Writer, cfg *config.Config, a *agent.Agent) {
 	row("Datacenter", cfg.Node.Datacenter)
 	row("Mode", mode)
 	row("HTTP", httpAddresses(cfg))
+	if url := webUIURL(cfg); url != "" {
+		row("Web UI", url)
+	}
 	row("DNS", cfg.DNSListen())
 	row("Gossip", fmt.Sprintf("%v:%d", cfg.Addresses.Advertise, cfg.Ports.SerfLAN))
 	row("Encrypted", a.Encrypted())
@@ -256,6 +261,22 @@ func printBanner(out io.Writer, cfg *config.Config, a *agent.Agent) {
 		row("Server port", fmt.Sprintf("%v:%d", cfg.Addresses.Advertise, cfg.Ports.Server))
 	}
 	fmt.Fprintln(w)
+}
+
+// webUIURL returns a URL of the web UI, or "" if a browser cannot open it.
+func webUIURL(cfg *config.Config) string {
+	scheme, addrs := "http", cfg.HTTPListen()
+	if len(addrs) == 0 {
+		scheme, addrs = "https", cfg.HTTPSListen()
+	}
+	if !cfg.HTTP.UI.Enabled || len(addrs) == 0 {
+		return ""
+	}
+	addr := addrs[0]
+	if addr.Addr().IsUnspecified() {
+		addr = netip.AddrPortFrom(cfg.Addresses.Advertise, addr.Port())
+	}
+	return scheme + "://" + addr.String() + cmp.Or(cfg.HTTP.UI.Path, "/ui/")
 }
 
 // httpAddresses returns the addresses and Unix sockets on which the HTTP API listens.

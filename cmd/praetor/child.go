@@ -109,9 +109,9 @@ func passInput(cmd *exec.Cmd, in io.Reader) error {
 	return nil
 }
 
-// isTerminal reports whether in is a terminal or another character device.
-func isTerminal(in io.Reader) bool {
-	f, ok := in.(*os.File)
+// isTerminal reports whether stream is a terminal or another character device.
+func isTerminal(stream any) bool {
+	f, ok := stream.(*os.File)
 	if !ok {
 		return false
 	}

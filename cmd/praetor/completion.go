@@ -5,6 +5,7 @@ import (
 	"embed"
 	"flag"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -25,7 +26,7 @@ func completionCommand() command {
 		usage:    "bash|zsh|fish",
 		synopsis: "print a shell completion script",
 		about: `
-Prints a script that enables tab completion of commands and options.
+Prints a script that enables tab completion of commands, options and values.
 
     $ praetor completion bash >> ~/.bashrc
     $ praetor completion zsh >> ~/.zshrc
@@ -54,7 +55,40 @@ Prints a script that enables tab completion of commands and options.
 // optionInHelp matches a flag name in a command's help text.
 var optionInHelp = regexp.MustCompile(`(?m)^  -[\w-]+`)
 
-// completions returns the possible completions of the last word in line.
+// listedFlags returns the flags in a command's help, each with one dash.
+func listedFlags(ctx context.Context, cmd command) []string {
+	var help strings.Builder
+	cmd.run(ctx, []string{"-h"}, streams{nil, &help, &help})
+	return mapToStrings(optionInHelp.FindAllString(help.String(), -1), strings.TrimSpace)
+}
+
+// flagChoices holds the values of the flags that have a fixed set. The key is the flag,
+// preceded by the command if other commands use the name for something else.
+var flagChoices = map[string][]string{
+	"-format":                      {"pretty", "json"},
+	"-log-level":                   {"trace", "debug", "info", "warn", "error"},
+	"-config-format":               {"hcl", "json"},
+	"-capture":                     debugParts,
+	"-behavior":                    {"release", "delete"},
+	"-token-locality":              {"local", "global"},
+	"-bind-type":                   {"service", "node", "role", "policy", "templated-policy"},
+	"-append-filename":             {"version", "dc", "node", "status"},
+	"members -status":              {"alive", "leaving", "left", "failed"},
+	"watch -type":                  slices.Collect(maps.Keys(watchSelectors)),
+	"watch -state":                 {"passing", "warning", "critical", "any"},
+	"acl auth-method create -type": {"jwt", "kubernetes"},
+}
+
+// flagValues returns the values that a command's flag accepts, if they are a fixed set.
+func flagValues(ctx context.Context, cmd command, option string) []string {
+	if !slices.Contains(listedFlags(ctx, cmd), option) {
+		return nil
+	}
+	return slices.Concat(flagChoices[option], flagChoices[cmd.name+" "+option])
+}
+
+// completions returns the possible completions of the last word in line. For -FLAG=VALUE,
+// they complete only the value, because bash treats it as a word of its own.
 func completions(ctx context.Context, line string) []string {
 	last := line[strings.LastIndexByte(line, ' ')+1:]
 	before := strings.Fields(strings.TrimSuffix(line, last))
@@ -68,11 +102,16 @@ func completions(ctx context.Context, line string) []string {
 			words = append(words, name[len(before)])
 		}
 	}
-	if cmd, _, ok := findCommand(before); ok && strings.HasPrefix(last, "-") {
-		var help strings.Builder
-		cmd.run(ctx, []string{"-h"}, streams{nil, &help, &help})
-		for _, option := range optionInHelp.FindAllString(help.String(), -1) {
-			if option = strings.TrimSpace(option); strings.HasPrefix(last, "--") {
+	cmd, _, ok := findCommand(before)
+	option, value, hasValue := strings.Cut(last, "=")
+	if ok && !strings.HasPrefix(last, "-") { // -format js
+		option, value, hasValue = before[len(before)-1], last, true
+	}
+	if ok && hasValue && strings.HasPrefix(option, "-") {
+		words, last = flagValues(ctx, cmd, "-"+strings.TrimLeft(option, "-")), value
+	} else if ok && strings.HasPrefix(last, "-") {
+		for _, option := range listedFlags(ctx, cmd) {
+			if strings.HasPrefix(last, "--") {
 				option = "-" + option
 			}
 			words = append(words, option)

@@ -29,12 +29,13 @@ var debugCommand = command{
 	scope:    ownAgent,
 	about: `
 Monitors the agent for a period of time and saves an archive with its
-configuration, host information, members, debug log and periodic metrics. If
-the agent has enable_debug set, Go profiles are included too. Press Ctrl-C to
-stop early and save what has been captured so far.
+configuration, host information, members, Raft peers, autopilot state, recent
+log lines, debug log and periodic metrics. If the agent has enable_debug set,
+Go profiles are included too. Press Ctrl-C to stop early and save what has
+been captured so far.
 
     $ praetor debug -duration=1m -output=slow
-    Recording n1 for 1m0s: agent, host, members, metrics, logs, pprof
+    Recording n1 for 1m0s: agent, host, members, raft, metrics, logs, pprof
     Saved debug archive: slow.tar.gz
 
 Secrets are redacted, but names, addresses and node metadata are not, so
@@ -60,7 +61,7 @@ not be captured.`,
 	},
 }
 
-var debugParts = []string{"agent", "host", "members", "metrics", "logs", "pprof"}
+var debugParts = []string{"agent", "host", "members", "raft", "metrics", "logs", "pprof"}
 
 type debugOptions struct {
 	duration, interval time.Duration
@@ -99,7 +100,7 @@ func recordAgent(ctx context.Context, c *invocation, o debugOptions) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return fmt.Errorf("%w: choose a different -output", err)
 	}
-	r := &recording{debugOptions: o, agent: c.client.Agent, dir: dir}
+	r := &recording{debugOptions: o, agent: c.client.Agent, operator: c.client.Operator, dir: dir}
 	if r.includes("pprof") && self.DebugConfig["EnableDebug"] != true {
 		r.parts = slices.DeleteFunc(r.parts, func(p string) bool { return p == "pprof" })
 		r.recordError("pprof", errors.New("enable_debug is not set on the agent"))
@@ -127,8 +128,9 @@ func recordAgent(ctx context.Context, c *invocation, o debugOptions) error {
 // because it is typically used on an unhealthy agent.
 type recording struct {
 	debugOptions
-	agent client.Agent
-	dir   string
+	agent    client.Agent
+	operator client.Operator
+	dir      string
 
 	mu      sync.Mutex
 	missing []string // files that could not be captured, with their errors
@@ -155,6 +157,14 @@ func (r *recording) run(ctx context.Context) {
 	defer cancel()
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	if r.includes("raft") { // in the background, because without a leader these are slow
+		wg.Go(func() {
+			peers, err := r.operator.RaftConfiguration(ctx, true)
+			r.saveJSON("raft.json", peers, err)
+			state, err := r.operator.State(ctx)
+			r.saveJSON("autopilot.json", state, err)
+		})
+	}
 	if r.includes("logs") {
 		wg.Go(func() { r.recordError("agent.log", r.followLog(recordingCtx)) })
 	}
@@ -190,7 +200,7 @@ func (r *recording) followLog(ctx context.Context) error {
 		return err
 	}
 	defer f.Close()
-	if err := r.agent.Monitor(ctx, "debug", false, f); ctx.Err() == nil {
+	if err := r.agent.MonitorWithRecent(ctx, "debug", f); ctx.Err() == nil {
 		return cmp.Or(err, errors.New("the agent closed the log stream"))
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -21,7 +22,8 @@ var lockCommand = command{
 	about: `
 Acquires a lock, runs the command, and releases the lock when the command
 exits. The lock is the key PREFIX/.lock. With -n=N, the lock is a semaphore
-with up to N holders, and every client of PREFIX must use the same N.
+with up to N holders, and every client of PREFIX must use the same N. While
+it waits, standard error shows who holds the lock.
 
     $ praetor lock service/mailer ./mailer -queue=out
 
@@ -148,6 +150,13 @@ func acquireLock(ctx context.Context, c *invocation, prefix string, o lockOption
 			fmt.Fprintf(c.stderr, "Lock not acquired yet, retrying: %v\n", err)
 		}
 	}}
+	var reported *[]string
+	options.Waiting = func(sessions []string) {
+		if reported == nil || !slices.Equal(*reported, sessions) {
+			reported = &sessions
+			fmt.Fprintf(c.stderr, "Waiting for %s/.lock, %s\n", prefix, describeHolders(ctx, c, sessions))
+		}
+	}
 	var l *client.Lock
 	var err error
 	if o.maxHolders > 1 {
@@ -162,6 +171,36 @@ func acquireLock(ctx context.Context, c *invocation, prefix string, o lockOption
 		return nil, errors.New("Lock acquisition was interrupted")
 	}
 	return l, err
+}
+
+// Limits on describeHolders, which delays the next attempt to acquire the lock.
+const (
+	maxNamedHolders     = 5
+	holderLookupTimeout = 5 * time.Second
+)
+
+// describeHolders names the sessions that hold a lock. A session that cannot be read, for
+// example without session:read, is shown by its ID alone.
+func describeHolders(ctx context.Context, c *invocation, sessions []string) string {
+	if len(sessions) == 0 {
+		return "which is in its lock-delay because the last holder's session ended"
+	}
+	ctx, cancel := context.WithTimeout(ctx, holderLookupTimeout)
+	defer cancel()
+	var names []string
+	for _, id := range sessions[:min(len(sessions), maxNamedHolders)] {
+		name := "session " + id
+		if s, _, err := c.client.Session.Info(ctx, id, client.QueryOptions{}); err == nil && s != nil && s.Node != "" {
+			name += fmt.Sprintf(" (%q on node %s)", s.Name, s.Node)
+		} else if err == nil && s != nil {
+			name += fmt.Sprintf(" (%q)", s.Name)
+		}
+		names = append(names, name)
+	}
+	if more := len(sessions) - len(names); more > 0 {
+		names = append(names, fmt.Sprintf("and %d more", more))
+	}
+	return "held by " + strings.Join(names, ", ")
 }
 
 func (o lockOptions) logf(c *invocation, format string, args ...any) {

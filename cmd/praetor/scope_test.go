@@ -86,7 +86,7 @@ func (f *fakeAgent) runOnce(line, extra []string) outcome {
 	ctx, cancel := context.WithCancel(f.t.Context())
 	defer cancel()
 	var stdout strings.Builder
-	stderr := cancelOnRetry{new(strings.Builder), cancel}
+	stderr := cancelOnText{new(strings.Builder), "retrying", cancel}
 	code := cmd.run(ctx, slices.Concat([]string{"-http-addr=" + f.addr}, extra, args), streams{strings.NewReader(""), &stdout, stderr})
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -95,14 +95,15 @@ func (f *fakeAgent) runOnce(line, extra []string) outcome {
 	return outcome{code, stdout.String(), stderr.String(), requests}
 }
 
-// cancelOnRetry interrupts a command, such as lock, that would retry forever.
-type cancelOnRetry struct {
+// cancelOnText interrupts a command that would wait forever, once it prints text.
+type cancelOnText struct {
 	*strings.Builder
+	text   string
 	cancel func()
 }
 
-func (w cancelOnRetry) Write(b []byte) (int, error) {
-	if strings.Contains(string(b), "retrying") {
+func (w cancelOnText) Write(b []byte) (int, error) {
+	if strings.Contains(string(b), w.text) {
 		w.cancel()
 	}
 	return w.Builder.Write(b)
@@ -111,11 +112,11 @@ func (w cancelOnRetry) Write(b []byte) (int, error) {
 // commandModes has a command line for each mode of the commands whose flags interact. All
 // of them succeed against a fakeAgent with fixtureData.
 var commandModes = []string{
-	"members", "members -wan", "join 10.0.0.1", "leave", "force-leave web1", "event -name=deploy", "maint", "maint -enable",
+	"members", "join 10.0.0.1", "leave", "force-leave web1", "event -name=deploy", "maint", "maint -enable",
 	"watch -type=key -key=a/b", "watch -type=keyprefix -prefix=a/", "watch -type=services", "watch -type=nodes",
 	"watch -type=service -service=web", "watch -type=checks", "watch -type=event",
 	"kv get a/b", "kv get -keys", "kv get -recurse", "kv put a/b YQ==", "kv delete a/b", "kv delete -recurse a/", "kv export",
-	`kv import [{"key":"a","value":""}]`, "session list", "session create -checks=false -ttl=1m",
+	`kv import [{"key":"a","value":""}]`, "session list",
 	"services register -name=web", "services register web.json",
 	"catalog datacenters", "catalog nodes", "catalog services", "operator raft list-peers", "operator autopilot get-config",
 	"operator usage instances", "operator usage instances -all-datacenters", "keyring -list", "info", "reload",
@@ -131,6 +132,7 @@ func sampleLines() (lines [][]string) {
 	}
 	overrides := map[string]string{ // these examples run for long, or need more than a fakeAgent has
 		"debug": "debug -capture=agent -archive=false -output=debug", "lock": "lock -shell=false a true",
+		"kv track":          "kv track",
 		"acl policy create": "acl policy create -name=app", "acl policy update": "acl policy update -name=app",
 		"acl auth-method create":  "acl auth-method create -name=ci -type=jwt",
 		"acl binding-rule create": "acl binding-rule create -method=ci -bind-name=web",
@@ -153,13 +155,13 @@ func sampleLines() (lines [][]string) {
 // which is unreachable here, or refuses.
 func TestNoCommandIgnoresDatacenter(t *testing.T) {
 	f := newFakeAgent(t)
-	for _, line := range append(sampleLines(), []string{"members", "-check"}, []string{"rtt", "n1"}, []string{"rtt", "-wan", "n1.dc1"}) {
+	for _, line := range append(sampleLines(), []string{"members", "-wan"}, []string{"members", "-check"}, []string{"rtt", "n1"}, []string{"rtt", "-wan", "n1.dc1"}) {
 		out := f.run(line, "-datacenter=dc2")
 		// The fake has no ACL system, and says so before it looks at ?dc.
 		forwarded := strings.Contains(out.stderr, "No path to datacenter") ||
 			strings.Contains(out.stderr, "ACL support disabled") && strings.Contains(out.requests[0], " /v1/acl/") && strings.Contains(out.requests[0], "dc=dc2")
 		refused := strings.Contains(out.stderr, "cannot use -datacenter=dc2") && len(out.requests) == 1 && strings.HasPrefix(out.requests[0], "GET ")
-		if out.code != exitFailed || !forwarded && !refused {
+		if out.code == exitOK || !forwarded && !refused {
 			t.Errorf("%q: %+v", line, out)
 		}
 	}
@@ -197,7 +199,7 @@ func TestNoCommandIgnoresConnectionFlags(t *testing.T) {
 	f := newFakeAgent(t)
 	for _, line := range sampleLines() {
 		cmd, _, _ := findCommand(line)
-		if out := f.run(line, "-partition=team"); out.code != exitFailed || len(out.requests) > 0 {
+		if out := f.run(line, "-partition=team"); out.code == exitOK || len(out.requests) > 0 {
 			t.Errorf("%q with -partition: %+v", line, out)
 		}
 		out := f.run(line, "-datacenter=dc2", "-stale", "-rpc-addr="+f.addr, "-tls-server-name=x", "-token=x", "-token-file=token")

@@ -22,7 +22,8 @@ var snapshotSaveCommand = command{
 	about: `
 Saves a point-in-time snapshot of the replicated state, including keys, the
 catalog and the autopilot configuration. The cluster keeps serving requests.
-FILE appears only after the snapshot is complete and verified.
+FILE appears only after the snapshot is complete and verified. A slow save
+shows its progress on standard error.
 
     $ praetor snapshot save backup.snap
     Saved and verified snapshot to index 8419
@@ -108,13 +109,16 @@ func saveVerified(c *invocation, name string, save func(io.Writer) error) (err e
 			os.Remove(f.Name())
 		}
 	}()
-	if err := save(f); err != nil {
+	p := startProgress(c.stderr, isTerminal(c.stderr), "Saving the snapshot", 0)
+	defer p.stop()
+	if err := save(io.MultiWriter(f, p)); err != nil {
 		return err
 	}
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
+	r, err := readWithProgress(f, p, "Verifying the snapshot")
+	if err != nil {
 		return err
 	}
-	meta, err := archive.Scan(f, func(saved io.Reader, _ int64) error { return state.CheckState(saved) })
+	meta, err := archive.Scan(r, func(saved io.Reader, _ int64) error { return state.CheckState(saved) })
 	if err != nil {
 		return err
 	}
@@ -124,8 +128,20 @@ func saveVerified(c *invocation, name string, save func(io.Writer) error) (err e
 	if err := os.Rename(f.Name(), name); err != nil {
 		return err
 	}
+	p.stop()
 	fmt.Fprintf(c.stdout, "Saved and verified snapshot to index %d\n", meta.Index)
 	return nil
+}
+
+// readWithProgress returns a reader of all of f, and reports reading it as a stage of p.
+func readWithProgress(f *os.File, p *progress, stage string) (io.Reader, error) {
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	p.begin(stage, info.Size())
+	_, err = f.Seek(0, io.SeekStart)
+	return io.TeeReader(f, p), err
 }
 
 var snapshotRestoreCommand = command{
@@ -149,16 +165,7 @@ queries. The output lists everything that was preserved or skipped.`,
 			if len(c.args) != 1 {
 				return usageError("expected exactly one file name")
 			}
-			f, err := os.Open(c.args[0])
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			// Verify the file before uploading it.
-			if _, err := inspectSnapshot(c.args[0], inspectOptions{}); err != nil {
-				return fmt.Errorf("restore: %w", err)
-			}
-			notes, err := c.client.Snapshot.RestoreWithReport(ctx, f)
+			notes, err := snapshotRestore(ctx, c, c.args[0])
 			if err != nil {
 				return err
 			}
@@ -167,4 +174,27 @@ queries. The output lists everything that was preserved or skipped.`,
 			return nil
 		}
 	},
+}
+
+// snapshotRestore verifies the named file and then uploads it.
+func snapshotRestore(ctx context.Context, c *invocation, name string) (notes []string, err error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	const verifying = "Verifying the snapshot"
+	p := startProgress(c.stderr, isTerminal(c.stderr), verifying, 0)
+	defer p.stop()
+	r, err := readWithProgress(f, p, verifying)
+	if err == nil {
+		_, err = scanSnapshot(r, inspectOptions{})
+	}
+	if err == nil {
+		r, err = readWithProgress(f, p, "Restoring the snapshot")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("restore: %w", err)
+	}
+	return c.client.Snapshot.RestoreWithReport(ctx, r)
 }

@@ -104,8 +104,13 @@ func inspectSnapshot(name string, o inspectOptions) (result inspection, err erro
 		return result, err
 	}
 	defer f.Close()
+	return scanSnapshot(f, o)
+}
+
+// scanSnapshot verifies the archive in r and summarizes it.
+func scanSnapshot(r io.Reader, o inspectOptions) (result inspection, err error) {
 	var v *state.View
-	result.Meta, err = archive.Scan(f, func(saved io.Reader, size int64) error {
+	result.Meta, err = archive.Scan(r, func(saved io.Reader, size int64) error {
 		saved, _, conversion, err := consulsnap.Convert(saved, size)
 		if err != nil {
 			return err

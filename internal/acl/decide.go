@@ -129,3 +129,18 @@ func ShadowWarnings(sets []*Ruleset) (warnings []string) {
 	}
 	return warnings
 }
+
+// WildcardWarnings returns a warning for each rule in a policy's text whose name contains
+// "*". Such a rule is valid, but the asterisk matches only itself.
+func WildcardWarnings(text string) (warnings []string) {
+	s, err := Parse("this policy", text)
+	if err != nil {
+		return nil
+	}
+	for _, r := range s.rules {
+		if strings.Contains(r.Name, "*") {
+			warnings = append(warnings, fmt.Sprintf("* is not a wildcard in the rule %v; to match many names, use %s_prefix without it", r, r.Resource))
+		}
+	}
+	return warnings
+}

@@ -157,6 +157,9 @@ func (a agentAPI) Monitor(ctx context.Context, level slog.Level, asJSON bool, wr
 	a.logStream.Listen(ctx, level, asJSON, write)
 }
 
+// RecentLog returns the latest log lines for /v1/agent/monitor?recent.
+func (a agentAPI) RecentLog(level slog.Level) [][]byte { return a.logStream.Recent(level) }
+
 // Host implements api.Agent.
 func (a agentAPI) Host() api.Host { return telemetry.Host(a.cfg.Storage.Dir) }
 

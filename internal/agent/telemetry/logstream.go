@@ -15,8 +15,37 @@ import (
 // blocks on a listener: each listener has a queue, and lines that do not fit are
 // counted and dropped.
 type LogStream struct {
-	mu        sync.Mutex // held while the list of listeners changes
+	mu        sync.Mutex // held while the list of listeners changes; guards recent
 	listeners atomic.Pointer[[]*listener]
+	recent    []recentLine // oldest first
+}
+
+// recentLine is a line that the agent has logged at its own log level.
+type recentLine struct {
+	level slog.Level
+	text  []byte
+}
+
+// remember adds a line to the recent lines, and drops the oldest if there are too many.
+func (s *LogStream) remember(level slog.Level, text []byte) {
+	if len(text) > maxRecentLineBytes {
+		text = slices.Concat(text[:maxRecentLineBytes-4], []byte("...\n"))
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.recent = append(s.recent[max(0, len(s.recent)+1-maxRecentLines):], recentLine{level, text})
+}
+
+// Recent returns the latest lines of at least the given level as text, oldest first.
+func (s *LogStream) Recent(level slog.Level) (lines [][]byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.recent {
+		if l.level >= level {
+			lines = append(lines, l.text)
+		}
+	}
+	return lines
 }
 
 // listener is a client that reads the log over HTTP.
@@ -30,6 +59,9 @@ type listener struct {
 const (
 	logQueueSize    = 512 // lines queued per listener
 	maxLogListeners = 32  // concurrent listeners
+
+	maxRecentLines     = 500
+	maxRecentLineBytes = 2048
 )
 
 // Wrap returns a handler that redacts each record and passes it to base and to all
@@ -89,6 +121,7 @@ func (h *streamHandler) Handle(ctx context.Context, r slog.Record) error {
 	if !h.base.Enabled(ctx, r.Level) {
 		return nil
 	}
+	h.stream.remember(r.Level, h.render(ctx, r, false))
 	return h.base.Handle(ctx, r)
 }
 
