@@ -13,6 +13,8 @@ var (
 		"Every command and every read has the same result as in a naive reference implementation of the stores.")
 	ruleMatchesReplay = NewRule("a server's state matches a replay of its log", "raft 2, 7",
 		"A server responds as if it had applied its log one entry at a time, regardless of batching, snapshots and restarts.")
+	ruleHistory = NewRule("the history is complete up to its limits", "praetor, history",
+		"The history has a record of every change and of nothing else, except for records that were purged or that a limit evicted, which it reports.")
 )
 
 // storeChecker replays the committed log one entry at a time, using the servers' own
@@ -68,7 +70,8 @@ func (c *storeChecker) Committed(a Agent, _ raft.Entry, _ *state.View) {
 		}
 		wake()
 		r.views, r.results = append(r.views, next), append(r.results, result)
-		c.locks.checkEntry(id, command, prev, next)
+		inner, _, _ := state.Unstamp(command)
+		c.locks.checkEntry(id, inner, prev, next)
 		if r.model != nil {
 			c.report(ruleModel, nil, e.Index, r.model.Step(command, next, result))
 		}
@@ -79,7 +82,7 @@ func (c *storeChecker) Committed(a Agent, _ raft.Entry, _ *state.View) {
 // the violated invariant is contentRule.
 func (c *storeChecker) report(contentRule *Rule, hosts []string, index raft.Index, p *model.Problem) {
 	if p != nil {
-		rule := [...]*Rule{model.WrongOutcome: contentRule, model.WrongAnswer: contentRule, model.WrongIndex: ruleIndexMonotonic, model.NotWoken: ruleWatchSeesChange, model.SpuriousWakeup: ruleNoSpuriousWake}[p.Kind]
+		rule := [...]*Rule{model.WrongOutcome: contentRule, model.WrongAnswer: contentRule, model.WrongIndex: ruleIndexMonotonic, model.NotWoken: ruleWatchSeesChange, model.SpuriousWakeup: ruleNoSpuriousWake, model.WrongHistory: ruleHistory}[p.Kind]
 		c.Fail(rule, hosts, "at index %d: %s", index, p.Text)
 	}
 }
@@ -140,7 +143,8 @@ func (c *storeChecker) Result(a Agent, command []byte, got state.Result) {
 	r, log := c.clusters.of(id), *c.log.clusters.of(id)
 	for i := len(r.results) - 1; i > 0 && r.results[i].Index >= got.Index; i-- {
 		want := r.results[i]
-		if want.Index == got.Index && bytes.Equal(log[i-1].Data, command) && (want.OK != got.OK || want.Err != got.Err || !bytes.Equal(want.Data, got.Data)) {
+		logged, _, _ := state.Unstamp(log[i-1].Data)
+		if want.Index == got.Index && bytes.Equal(logged, command) && (want.OK != got.OK || want.Err != got.Err || !bytes.Equal(want.Data, got.Data)) {
 			c.Fail(ruleMatchesReplay, hostNames(a.Host()), "entry %d has the result %+v, but its client received %+v", raft.Index(i), model.OutcomeOf(want), model.OutcomeOf(got))
 		}
 	}

@@ -2,11 +2,11 @@ package model
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 
 	"praetor/catalog"
+	"praetor/internal/state"
 )
 
 // applyCatalog applies a catalog command.
@@ -43,6 +43,12 @@ func (s *State) register(r catalog.Registration) Status {
 		v, key := *r.Service, newRowKey(node, r.Service.ID)
 		old := cmp.Or(s.services[key], &catalog.Service{})
 		v.CreateIndex, v.ModifyIndex = old.CreateIndex, old.ModifyIndex
+		if old.Service != v.Service {
+			if old.ID != "" {
+				s.noteService(state.EventServiceDeregistered, node, old)
+			}
+			s.noteService(state.EventServiceRegistered, node, &v)
+		}
 		putRow(s, s.services, key, &v, &v.CreateIndex, &v.ModifyIndex)
 	}
 	for _, c := range r.Checks {
@@ -73,6 +79,13 @@ func (s *State) putNode(n catalog.Node) bool {
 		n.CreateIndex = sameID.CreateIndex
 		s.deregister(catalog.Deregistration{Node: sameID.Node})
 	}
+	replaced := sameName.ID != "" && foldCase(sameName.ID) != foldCase(n.ID)
+	if replaced {
+		s.noteNode(state.EventNodeDeregistered, sameName)
+	}
+	if replaced || s.nodes[foldCase(n.Node)] == nil {
+		s.noteNode(state.EventNodeRegistered, &n)
+	}
 	putRow(s, s.nodes, foldCase(n.Node), &n, &n.CreateIndex, &n.ModifyIndex)
 	return true
 }
@@ -96,6 +109,12 @@ func (s *State) putCheck(node string, c catalog.Check) {
 	old, service := cmp.Or(s.checks[key], &catalog.Check{}), cmp.Or(s.services[newRowKey(node, c.ServiceID)], &catalog.Service{})
 	c.Node, c.ServiceName, c.ServiceTags = s.nodes[node].Node, service.Service, service.Tags
 	c.CreateIndex, c.ModifyIndex = old.CreateIndex, old.ModifyIndex
+	from := old.Status
+	if old.ServiceID != c.ServiceID || old.ServiceName != c.ServiceName { // it counts as another check
+		s.noteCheck(old, from, "")
+		from = ""
+	}
+	s.noteCheck(&c, from, c.Status)
 	putRow(s, s.checks, key, &c, &c.CreateIndex, &c.ModifyIndex)
 }
 
@@ -109,17 +128,23 @@ func (s *State) servicesOn(node string) []*catalog.Service {
 
 func (s *State) deregister(d catalog.Deregistration) {
 	node := foldCase(d.Node)
-	switch {
-	case d.ServiceID != "":
-		delete(s.services, newRowKey(node, d.ServiceID))
-		maps.DeleteFunc(s.checks, func(r rowKey, c *catalog.Check) bool { return r.node() == node && c.ServiceID == d.ServiceID })
-	case d.CheckID != "":
-		delete(s.checks, newRowKey(node, d.CheckID))
-	default:
+	wholeNode := d.ServiceID == "" && d.CheckID == ""
+	for _, c := range s.checksOn(node) {
+		if wholeNode || d.ServiceID != "" && c.ServiceID == d.ServiceID || d.ServiceID == "" && c.CheckID == d.CheckID {
+			s.noteCheck(c, c.Status, "")
+			delete(s.checks, newRowKey(node, c.CheckID))
+		}
+	}
+	for _, v := range s.servicesOn(node) {
+		if wholeNode || v.ID == d.ServiceID {
+			s.noteService(state.EventServiceDeregistered, node, v)
+			delete(s.services, newRowKey(node, v.ID))
+		}
+	}
+	if n := s.nodes[node]; wholeNode && n != nil {
+		s.noteNode(state.EventNodeDeregistered, n)
 		delete(s.nodes, node)
 		delete(s.coordinates, node)
-		maps.DeleteFunc(s.services, func(r rowKey, _ *catalog.Service) bool { return r.node() == node })
-		maps.DeleteFunc(s.checks, func(r rowKey, _ *catalog.Check) bool { return r.node() == node })
 	}
 }
 

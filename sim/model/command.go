@@ -16,6 +16,7 @@ type Command struct {
 	KV      *kv.Command       `json:",omitempty"`
 	Catalog *catalog.Command  `json:",omitempty"`
 	Txn     []state.Operation `json:",omitempty"`
+	History *HistoryCommand   `json:",omitempty"`
 }
 
 // Encode returns the command's log encoding.
@@ -25,12 +26,15 @@ func (c Command) Encode() []byte {
 		return state.KVCommand(*c.KV)
 	case c.Catalog != nil:
 		return state.CatalogCommand(*c.Catalog)
+	case c.History != nil:
+		return c.History.encode()
 	}
 	return state.TxnCommand(c.Txn)
 }
 
 // Decode is the inverse of Encode. ok is false for a command of another kind.
 func Decode(b []byte) (c Command, ok bool) {
+	b, _, _ = state.Unstamp(b)
 	_, payload, err := state.SplitCommand(b, state.NewestLevel)
 	if err != nil {
 		return c, false
@@ -45,7 +49,8 @@ func Decode(b []byte) (c Command, ok bool) {
 	case "txn":
 		c.Txn, err = state.DecodeTxn(payload)
 	default:
-		return c, false
+		c.History = decodeHistoryCommand(b, payload)
+		return c, c.History != nil
 	}
 	return c, err == nil
 }
@@ -66,6 +71,8 @@ func (c Command) String() string {
 		fields := *c.Catalog
 		fields.Op = 0
 		return catalogOpNames[c.Catalog.Op] + " " + formatValue(fields)
+	case c.History != nil:
+		return c.History.String()
 	}
 	var ops []string
 	for _, op := range c.Txn {

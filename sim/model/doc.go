@@ -1,7 +1,7 @@
 // Package model is a naive reference implementation of the replicated state: keys,
-// sessions, the catalog, prepared queries and transactions. Each table is a map, each
-// read is a scan, and a transaction rolls back by restoring a copy. The package is
-// exported only for the project's own commands; import package sim instead.
+// sessions, the catalog, prepared queries, transactions and the history. Each table is a
+// map, each read is a scan, and a transaction rolls back by restoring a copy. The package
+// is exported only for the project's own commands; import package sim instead.
 //
 //	Draw ──▶ Command ──▶ the log ──┬──▶ state.View ──▶ Question.Ask ───┐
 //	                               └──▶ model.State ──▶ Question.Want ─┴─▶ equal?
@@ -18,6 +18,8 @@
 //	state.go      the tables, and how commands and transactions are applied
 //	keys.go       keys, sessions and locks
 //	catalog.go    nodes, services, checks and prepared queries
+//	history.go    what the history records; historycommand.go has track, purge and revert
+//	retention.go  compares the history, and checks what its limits evicted
 //	questions.go  the reads to compare; dns.go has the DNS queries
 //	watch.go      checks blocking queries
 //	replay.go     runs the real state and the model side by side

@@ -43,8 +43,14 @@ func (s *State) applyKV(c kv.Command) Status {
 		return s.applyWithoutValue(c, e)
 	}
 	e.Key, e.Flags, e.Value = c.Key, c.Flags, append([]byte(nil), c.Value...)
+	s.noteKey(c.Key, s.keys[c.Key], &e)
 	putRow(s, s.keys, c.Key, &e, &e.CreateIndex, &e.ModifyIndex)
 	return Done
+}
+
+func (s *State) deleteKey(key string) {
+	s.noteKey(key, s.keys[key], nil)
+	delete(s.keys, key)
 }
 
 // applyWithoutValue applies a command that stores no value. e is the current entry of
@@ -55,9 +61,11 @@ func (s *State) applyWithoutValue(c kv.Command, e kv.Entry) Status {
 		if c.Op == kv.OpDeleteCAS && e.Key != "" && c.CAS != e.ModifyIndex {
 			return Unmet
 		}
-		delete(s.keys, c.Key)
+		s.deleteKey(c.Key)
 	case kv.OpDeleteTree:
-		maps.DeleteFunc(s.keys, func(key string, _ *kv.Entry) bool { return strings.HasPrefix(key, c.Key) })
+		for _, e := range s.withPrefix(c.Key) {
+			s.deleteKey(e.Key)
+		}
 	case kv.OpSessionCreate:
 		sess := *c.Create
 		if s.sessions[sess.ID] != nil || !s.dependenciesHealthy(&sess) {
@@ -108,8 +116,10 @@ func (s *State) invalidate(sess *kv.Session) {
 	for _, e := range s.heldBy(sess.ID) {
 		released := *e
 		released.Session, released.ModifyIndex = "", s.index
-		if s.keys[e.Key] = &released; sess.Behavior == kv.BehaviorDelete {
-			delete(s.keys, e.Key)
+		if sess.Behavior == kv.BehaviorDelete {
+			s.deleteKey(e.Key)
+		} else {
+			s.keys[e.Key] = &released
 		}
 		s.startLockDelay(e.Key, sess)
 	}

@@ -5,9 +5,11 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"praetor/catalog"
 	"praetor/internal/dev/testdepth"
+	"praetor/internal/history"
 	"praetor/internal/state"
 	"praetor/kv"
 )
@@ -103,6 +105,50 @@ func TestBatchingDoesNotChangeResults(t *testing.T) {
 			start += len(batch)
 		}
 		h.requireNoProblem(Compare(m.View, h.view))
+	}
+}
+
+// The limits are small, so that every one of them evicts records.
+func TestHistoryMatchesModel(t *testing.T) {
+	small := history.Limits{Records: 5, StreamBytes: 1000, TotalBytes: 6000, Age: 100 * time.Second}
+	seen := map[string]bool{}
+	for seed := range testdepth.Pick[uint64](2, 4, 10) {
+		h, now := newHarness(t, seed), time.Unix(1e9, 0)
+		submit := func(command []byte) state.Result {
+			now = now.Add(time.Duration(h.rng.IntN(2000)-500) * time.Millisecond) // leaders' clocks differ
+			return h.apply(state.Stamp(command, now, []string{"", "alice", "bob"}[h.rng.IntN(3)]))
+		}
+		var backup []byte
+		for n := range 600 {
+			c := Draw(h.rng, h.view)
+			if n%5 == 0 {
+				c = DrawHistory(h.rng, h.view)
+			}
+			h.requireNoProblem(CheckRoundTrip(c))
+			if status := OutcomeOf(submit(c.Encode())).Status; c.History != nil {
+				seen[c.History.Op+" "+string(status)] = true
+			}
+			switch {
+			case n%100 == 10 && seed%4 != 1:
+				small.Records, small.TotalBytes = 3+h.rng.IntN(4), 2000<<h.rng.IntN(4)
+				submit(state.SweepCommand(state.HistoryLimits{Health: small, Keys: small}))
+			case n%200 == 40:
+				backup = h.save(func(b *bytes.Buffer) error { return state.SaveState(b, h.view) })
+			case n%200 == 80:
+				for _, command := range Restore(uint64(n), backup, 1<<20) {
+					submit(command)
+				}
+			case n%20 == 0:
+				for _, loss := range append(readHealth(h.view).truncated, readKeys(h.view).truncated...) {
+					seen[loss.Reason] = true
+				}
+			}
+		}
+	}
+	for _, want := range []string{"count", "bytes", "age", "purge", "restore", "untrack done", "revert done", "revert refused"} {
+		if !seen[want] {
+			t.Errorf("no run covered %q", want)
+		}
 	}
 }
 

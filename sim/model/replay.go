@@ -11,15 +11,16 @@ import (
 
 // Replay checks a real state against the model, entry by entry.
 type Replay struct {
-	model  *State
-	view   *state.View
-	watch  Watch
-	mirror keyMirror
+	model   *State
+	view    *state.View
+	watch   Watch
+	mirror  keyMirror
+	history *historyModel
 }
 
 // NewReplay starts a replay from a real state, which it assumes to be correct.
 func NewReplay(v *state.View) *Replay {
-	r := &Replay{model: From(v), view: v}
+	r := &Replay{model: From(v), view: v, history: newHistoryModel(v)}
 	r.watch.See(v, false)
 	return r
 }
@@ -35,23 +36,51 @@ func (r *Replay) Step(command []byte, v *state.View, result state.Result) *Probl
 	before := r.view
 	r.view = v
 	c, known := Decode(command)
+	if (!known || c.History != nil) && !r.history.unchanged { // the command may change the limits or discard records
+		if p := r.history.compare(before, true); p != nil {
+			return p
+		}
+	}
+	r.history.begin(v.ClientIndex(), command)
 	switch {
 	case v.IndexOffset != before.IndexOffset:
-		return cmp.Or(r.checkRestore(before), r.watch.See(v, false))
+		return cmp.Or(r.checkRestore(before), r.history.compare(v, false), r.watch.See(v, false))
 	case !known:
-		return r.watch.See(v, true)
+		return cmp.Or(r.checkHistory(before, true), r.watch.See(v, true))
 	}
-	if got, want := OutcomeOf(result), r.model.Apply(v.ClientIndex(), c); !equivalent(got, want) {
+	var got, want Outcome
+	if got = OutcomeOf(result); c.History != nil {
+		want.Status = r.history.apply(r.model, c.History, before, got.Status)
+	} else {
+		want = r.model.Apply(v.ClientIndex(), c)
+	}
+	if !equivalent(got, want) {
 		return newProblem(WrongOutcome, "%v: outcome = %s, want %s", c, summarize(got), summarize(want))
 	}
 	// Watch.See is strict only for a single simple command. A transaction may undo its
 	// own change, and a reap raises the indexes of empty results.
 	single := c.KV != nil && c.KV.Op != kv.OpReap || c.Catalog != nil && c.Catalog.Op != catalog.OpReap
-	p := cmp.Or(r.compareReads(v.Index), r.watch.See(v, single), r.mirror.sync(v))
+	p := cmp.Or(r.compareReads(v.Index), r.watch.See(v, single), r.mirror.sync(v), r.checkHistory(before, c.History != nil))
 	if p != nil {
 		p.Text += "; the last command was " + c.String()
 	}
 	return p
+}
+
+// historyStride is the number of log entries between comparisons of a history with the
+// default limits, which is large and evicts little.
+const historyStride = 32
+
+// checkHistory adds the current command's changes to the model's history, and compares
+// that with the real one if now is set or a comparison is due.
+func (r *Replay) checkHistory(before *state.View, now bool) *Problem {
+	h, v := r.history, r.view
+	h.record(r.model)
+	h.unchanged = h.unchanged && v.History == before.History
+	if due := now || v.Index%historyStride == 0 || v.History.Limits() != state.DefaultHistoryLimits; due && !h.unchanged {
+		return h.compare(v, true)
+	}
+	return nil
 }
 
 // compareReads compares the subset of the reads that is scheduled for the given log
@@ -79,6 +108,7 @@ func (r *Replay) checkRestore(before *state.View) *Problem {
 	want.index = r.view.ClientIndex()
 	want.restore(From(loaded))
 	r.model = got
+	r.history.restore(loaded, r.view, got)
 	for i, table := range got.restoredTables() {
 		if wanted := want.restoredTables()[i]; !equivalent(table, wanted) {
 			return newProblem(WrongOutcome, "after a restore: got %s, want %s", summarize(table), summarize(wanted))
@@ -123,7 +153,8 @@ func (s *State) restoreQuery(q *catalog.Query) {
 	}
 	for _, other := range selectRows(s.queries, nil) {
 		catchAll := q.Name == "" && q.Template.Type != "" && other.Name == "" && other.Template.Type != ""
-		if catchAll || foldCase(other.ID) == foldCase(q.ID) || q.Name != "" && foldCase(other.Name) == foldCase(q.Name) {
+		nameIsID := foldCase(q.Name) == foldCase(other.ID) || foldCase(other.Name) == foldCase(q.ID)
+		if catchAll || nameIsID || foldCase(other.ID) == foldCase(q.ID) || q.Name != "" && foldCase(other.Name) == foldCase(q.Name) {
 			return
 		}
 	}

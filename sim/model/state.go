@@ -26,6 +26,8 @@ type State struct {
 	checks      map[rowKey]*catalog.Check
 	coordinates map[string]*catalog.Coordinate
 	queries     map[string]*catalog.Query
+
+	changes changes // not yet in the history
 }
 
 // rowKey identifies a service or a check: the node name, a zero byte, and the ID.
@@ -76,7 +78,7 @@ func From(v *state.View) *State {
 func (s *State) clone() State {
 	return State{
 		s.index, maps.Clone(s.keys), maps.Clone(s.sessions), maps.Clone(s.delays), maps.Clone(s.nodes),
-		maps.Clone(s.services), maps.Clone(s.checks), maps.Clone(s.coordinates), maps.Clone(s.queries),
+		maps.Clone(s.services), maps.Clone(s.checks), maps.Clone(s.coordinates), maps.Clone(s.queries), s.changes,
 	}
 }
 
@@ -119,7 +121,8 @@ func OutcomeOf(r state.Result) Outcome {
 	return o
 }
 
-// Apply applies a command as the log entry with the given index.
+// Apply applies a command, other than a HistoryCommand, as the log entry with the given
+// index.
 func (s *State) Apply(index uint64, c Command) Outcome {
 	s.index = index
 	switch {

@@ -24,6 +24,7 @@ const (
 	WrongIndex                 // a read returned the wrong index
 	NotWoken                   // a blocking query missed a change
 	SpuriousWakeup             // a blocking query had a spurious wakeup
+	WrongHistory               // the history lost or invented a record, or exceeds a limit
 )
 
 func newProblem(kind Kind, format string, args ...any) *Problem {
@@ -102,7 +103,7 @@ func Compare(got, want *state.View) *Problem {
 	if !reflect.DeepEqual(got.Catalog.Usage(), want.Catalog.Usage()) || got.Autopilot != want.Autopilot {
 		return newProblem(WrongAnswer, "the catalog usage or the autopilot settings differ")
 	}
-	return nil
+	return compareHistories(got, want)
 }
 
 // summarize formats a result for a failure message, truncating it if necessary.

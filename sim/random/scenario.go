@@ -68,6 +68,7 @@ func Scenario(focus Focus, seed uint64) *scenario.Scenario {
 // followed by recovery.
 func (r *randomScenario) standardRun(seed uint64) {
 	focus := r.focus
+	r.addHistory(kernel.Stream(seed, "history"))
 	if (focus == All || focus == Raft) && r.rand.IntN(8) == 0 {
 		r.startFromCheckpoint()
 	} else {
@@ -212,6 +213,14 @@ func (r *randomScenario) addRandomWorkload(rng *rand.Rand) (allowClients bool) {
 		r.line("users 1 think=500ms")
 	}
 	return !r.restoresBackups
+}
+
+// addHistory makes the randomized workload track, revert and purge keys, usually with
+// limits so small that the history is truncated.
+func (r *randomScenario) addHistory(rng *rand.Rand) {
+	if r.focus == Stores && rng.IntN(3) > 0 {
+		r.line("history records=%d bytes=%d age=%ds", 2<<rng.IntN(4), 3000<<rng.IntN(3), 10<<rng.IntN(4))
+	}
 }
 
 // addDeleteClient adds a client that does tree deletes and conditional deletes.

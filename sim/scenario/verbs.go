@@ -145,6 +145,7 @@ var verbTable = []verb{
 	{"lockers N [keys=N] [think=D] [ttl=D] [delay=D] [strays=N] [cas=1] [flags=1]", "clients that acquire locks with sessions; strays: percentage of requests that write or delete a key without its lock; cas: strays also use check-and-set; flags: acquire locks with flags", modeTraced},
 	{"services N [names=N] [flip=D]", "runs instances across all hosts; one changes every D on average", modeTraced},
 	{"users N [think=D] [restores=1]", "programs that send random commands of every kind: keys, sessions, the catalog, queries, transactions; restores: they also restore backups, which rules out other clients", modeTraced},
+	{"history [records=N] [bytes=N] [age=D]", "before the servers start: limits the history to N records for each check or key, and N bytes in total; users then also track, revert and purge keys", modeTraced},
 	{"flood", "writes 5,000 keys in the users' key space and deletes them in one command", modeTraced},
 	{"lookups N [think=D] [queries=1]", "applications that look up services through random agents; queries: also use prepared queries", modeTraced},
 	{"tokens N [ttl=D] [down=deny|extend-cache]", "programs that use tokens through random agents, while an operator creates and revokes them", modeTraced},

@@ -140,6 +140,7 @@ func (p *process) config() server.Config {
 			h.world.logf(h.name, "%s", e.What)
 		},
 	}
+	c.History.Limits = h.world.historyLimits
 	c.Raft.MaxAppendBytes = h.spec.maxAppendBytes
 	h.timing.applyRaft(&c.Raft)
 	if n := h.spec.snapshotEntries; n > 0 {

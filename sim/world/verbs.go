@@ -78,6 +78,7 @@ var actions = map[string]func(*runner, scenario.Step) error{
 	"services": workloadStep((*workload.Set).StartServices),
 	"flood":    workloadStep((*workload.Set).Flood),
 	"users":    workloadStep((*workload.Set).StartUsers),
+	"history":  (*runner).setHistory,
 	"lookups":  workloadStep((*workload.Set).StartLookups),
 	"tokens":   workloadStep((*workload.Set).StartTokens),
 	"stop":     (*runner).stopClients,

@@ -1,6 +1,8 @@
 package world
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -8,10 +10,12 @@ import (
 	"praetor/internal/acl"
 	"praetor/internal/local"
 	"praetor/internal/server"
+	"praetor/internal/state"
 	"praetor/sim/check"
 	"praetor/sim/history"
 	"praetor/sim/internal/workload"
 	"praetor/sim/model"
+	"praetor/sim/scenario"
 )
 
 // workloads returns the run's workloads, creating the set on first use.
@@ -20,6 +24,21 @@ func (r *runner) workloads() *workload.Set {
 		r.workloadSet = workload.NewSet(workloadWorld{r}, r.seed, r.check, &r.ledger)
 	}
 	return r.workloadSet
+}
+
+// setHistory runs the "history" step. One check or key may use a quarter of the bytes.
+func (r *runner) setHistory(st scenario.Step) error {
+	if len(r.hosts) > 0 {
+		return errors.New("history must appear before the first host starts")
+	}
+	l := state.DefaultHistoryLimits.Health
+	records, recordsErr := st.Number("records")
+	size, sizeErr := st.Number("bytes")
+	age, ageErr := st.Duration("age", l.Age)
+	l.Records, l.TotalBytes, l.Age = cmp.Or(records, l.Records), cmp.Or(size, l.TotalBytes), age
+	l.StreamBytes = (l.TotalBytes + 3) / 4
+	r.historyLimits, r.workloads().History = state.HistoryLimits{Health: l, Keys: l}, true
+	return cmp.Or(recordsErr, sizeErr, ageErr, l.Validate())
 }
 
 // workloadWorld implements workload.World, where its methods are documented. If

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"praetor/internal/state"
 	"praetor/sim/check"
 	"praetor/sim/fault"
 	"praetor/sim/internal/workload"
@@ -46,7 +47,8 @@ type world struct {
 	until      time.Duration // time limit; 0 means none
 	maxEvents  int           // event limit; 0 means none
 
-	maxBurst time.Duration // 0 means effects are applied after each event
+	maxBurst      time.Duration       // 0 means effects are applied after each event
+	historyLimits state.HistoryLimits // zero means the defaults
 
 	deregistered   []string      // nodes that were deregistered from the catalog
 	disturbedAt    time.Duration // when a fault last fired or had an effect

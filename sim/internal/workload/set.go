@@ -8,6 +8,9 @@ import (
 
 // Set holds the workloads of one run.
 type Set struct {
+	// History makes users that start later also track, revert and purge keys.
+	History bool
+
 	world  World
 	seed   uint64
 	check  *check.Checkers

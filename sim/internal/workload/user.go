@@ -22,6 +22,7 @@ type user struct {
 	name         string
 	group        int
 	rand         *rand.Rand
+	historyRand  *rand.Rand    // nil unless the user sends history commands
 	maxPause     time.Duration // maximum pause between bursts of commands
 	doesRestores bool
 	backup       []byte // saved but not yet restored
@@ -42,6 +43,9 @@ func (s *Set) StartUsers(st scenario.Step) error {
 	for range n {
 		name := fmt.Sprintf("u%d", len(s.users)+1)
 		u := &user{Set: s, name: name, group: s.world.Group(), rand: kernel.Stream(s.seed, "user "+name), maxPause: think, doesRestores: st.Named["restores"] == "1"}
+		if s.History {
+			u.historyRand = kernel.Stream(s.seed, "history "+name)
+		}
 		s.users = append(s.users, u)
 		u.next()
 	}
@@ -69,17 +73,22 @@ func (u *user) next() {
 		u.world.Submit(via.Agent(), state.CASAutopilotCommand(config, v.Autopilot.ModifyIndex), func(server.Response) {})
 	}
 	for n := 1 + u.rand.IntN(4); n > 0 && via.Agent() != nil; n-- {
-		agent := via.Agent()
-		c := model.Draw(u.rand, agent.Server().View())
-		u.check.Stores.Submits(c)
-		command := c.Encode()
-		u.world.Submit(agent, command, func(resp server.Response) {
-			u.world.LogEvent(u.name, commandResult{c, resp})
-			if resp.Err == nil {
-				u.check.Stores.Result(agent, command, resp.Result)
-			}
-		})
+		u.submit(via.Agent(), model.Draw(u.rand, view(via)))
 	}
+	if u.historyRand != nil && u.historyRand.IntN(3) == 0 && via.Agent() != nil {
+		u.submit(via.Agent(), model.DrawHistory(u.historyRand, view(via)))
+	}
+}
+
+func (u *user) submit(agent check.Agent, c model.Command) {
+	u.check.Stores.Submits(c)
+	command := c.Encode()
+	u.world.Submit(agent, command, func(resp server.Response) {
+		u.world.LogEvent(u.name, commandResult{c, resp})
+		if resp.Err == nil {
+			u.check.Stores.Result(agent, command, resp.Result)
+		}
+	})
 }
 
 // saveOrRestore alternates between saving a backup of a server's state and restoring
