@@ -217,7 +217,9 @@ func TestTokensInSeveralDatacenters(t *testing.T) {
 	primary.awaitResponse(500, "already exists", "PUT", "/v1/acl/role?dc=dc2&token=root", `{"Name": "there-and-back"}`)
 	replica.awaitResponse(200, "there-and-back", "GET", "/v1/acl/roles?token=root", "")
 	for _, dc := range []string{"dc1", "dc2", "dc3"} {
+		primary.awaitResponse(200, "true", "PUT", "/v1/history/tracked/a?token=root&dc="+dc, "")
 		primary.awaitResponse(200, "true", "PUT", withToken(revoked.SecretID, "/v1/kv/a?dc="+dc), "")
+		primary.awaitResponse(200, revoked.AccessorID, "GET", "/v1/history/kv/a?token=root&dc="+dc, "")
 		primary.awaitResponse(403, "anonymous token lacks", "GET", "/v1/kv/a?dc="+dc, "")
 	}
 	replica.awaitRcode(dns.RcodeSuccess, "consul.service.dc1.consul")
