@@ -45,7 +45,7 @@ flapping check cannot hide a key change.`,
 			case len(c.args) == 1 && c.args[0] == "":
 				return usageError("the service name is empty: omit it to show everything")
 			}
-			return explainOldAgent(showHistory(ctx, newTimeline(c, fs), *node, o, *asJSON))
+			return explainOldAgent(showHistory(ctx, newTimeline(c), *node, o, *asJSON))
 		}
 	},
 }

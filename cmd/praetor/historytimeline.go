@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,7 +23,6 @@ const (
 // A timeline prints health events and key changes for a person to read.
 type timeline struct {
 	*invocation
-	flags   *flag.FlagSet
 	now     time.Time
 	entries []timelineEntry
 	writers map[string]string // descriptions by accessor ID
@@ -37,8 +35,8 @@ type timelineEntry struct {
 	details []string
 }
 
-func newTimeline(c *invocation, fs *flag.FlagSet) *timeline {
-	return &timeline{invocation: c, flags: fs, now: time.Now(), writers: map[string]string{}}
+func newTimeline(c *invocation) *timeline {
+	return &timeline{invocation: c, now: time.Now(), writers: map[string]string{}}
 }
 
 // print prints the entries, newest first.

@@ -31,7 +31,7 @@ prefix and discards its history.`,
 		stale, asJSON := staleFlag(fs), formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
 			if len(c.args) == 0 && !*stop {
-				return explainOldAgent(listTracked(ctx, newTimeline(c, fs), readOptions(*stale), *asJSON))
+				return explainOldAgent(listTracked(ctx, newTimeline(c), readOptions(*stale), *asJSON))
 			}
 			if len(c.args) == 0 || c.args[0] == "" {
 				return usageError("a prefix is required: use / for every key")
@@ -40,7 +40,7 @@ prefix and discards its history.`,
 			if err != nil {
 				return err
 			}
-			if err := rejectFlagsWith(fs, "a prefix", "stale", "format"); err != nil {
+			if err := c.rejectFlags("with a prefix", "stale", "format"); err != nil {
 				return err
 			}
 			write, done := c.client.History.Track, "Tracking"
@@ -54,17 +54,6 @@ prefix and discards its history.`,
 			return nil
 		}
 	},
-}
-
-// rejectFlagsWith returns an error if one of the named flags is set, because it would
-// have no effect in combination with what.
-func rejectFlagsWith(fs *flag.FlagSet, what string, names ...string) error {
-	for _, name := range names {
-		if isFlagSet(fs, name) {
-			return usageError(fmt.Sprintf("cannot combine -%s with %s", name, what))
-		}
-	}
-	return nil
 }
 
 func listTracked(ctx context.Context, t *timeline, o client.QueryOptions, asJSON bool) error {
@@ -110,13 +99,13 @@ reach the servers' Raft logs, their snapshots or your backups.
 				return err
 			}
 			if *purge {
-				return explainOldAgent(kvPurge(ctx, c, fs, key, *recurse))
+				return explainOldAgent(kvPurge(ctx, c, key, *recurse))
 			}
 			o, err := options()
 			if err != nil {
 				return err
 			}
-			return explainOldAgent(kvHistory(ctx, newTimeline(c, fs), key, *recurse, o, *asJSON))
+			return explainOldAgent(kvHistory(ctx, newTimeline(c), key, *recurse, o, *asJSON))
 		}
 	},
 }
@@ -146,8 +135,8 @@ func kvHistory(ctx context.Context, t *timeline, key string, recurse bool, o cli
 	return nil
 }
 
-func kvPurge(ctx context.Context, c *invocation, fs *flag.FlagSet, key string, recurse bool) error {
-	if err := rejectFlagsWith(fs, "-purge, which erases all old values", "limit", "since", "stale", "format"); err != nil {
+func kvPurge(ctx context.Context, c *invocation, key string, recurse bool) error {
+	if err := c.rejectFlags("with -purge, which erases all old values", "limit", "since", "stale", "format"); err != nil {
 		return err
 	}
 	if key == "" {
@@ -216,13 +205,13 @@ somebody changes one of the keys while the command runs.`,
 			case *asJSON:
 				return printJSON(c.stdout, r)
 			}
-			printRevert(c, fs, key, o, r)
+			printRevert(c, key, o, r)
 			return nil
 		}
 	},
 }
 
-func printRevert(c *invocation, fs *flag.FlagSet, key string, o client.RevertOptions, r client.Revert) {
+func printRevert(c *invocation, key string, o client.RevertOptions, r client.Revert) {
 	for _, change := range r.Changes {
 		fmt.Fprintln(c.stdout, change.Action, escapeControls(change.Key))
 		for _, line := range diffContent(change.From, change.To) {
@@ -240,9 +229,9 @@ func printRevert(c *invocation, fs *flag.FlagSet, key string, o client.RevertOpt
 		fmt.Fprintf(c.stdout, "Nothing to revert: %s is the same as at index %d\n", c.args[0], o.To)
 	case o.DryRun:
 		o.CAS = r.Index
-		fmt.Fprintf(c.stdout, "Dry run: %s would change. To apply exactly this, run:\n%s%s\n", keys, detailIndent, revertCommandLine(fs, key, o))
+		fmt.Fprintf(c.stdout, "Dry run: %s would change. To apply exactly this, run:\n%s%s\n", keys, detailIndent, revertCommandLine(c.flags, key, o))
 	default:
-		undo := revertCommandLine(fs, key, client.RevertOptions{To: r.Index - 1, Recurse: o.Recurse})
+		undo := revertCommandLine(c.flags, key, client.RevertOptions{To: r.Index - 1, Recurse: o.Recurse})
 		fmt.Fprintf(c.stdout, "Success! Reverted %s to index %d\nundo: %s\n", keys, o.To, undo)
 	}
 }
