@@ -37,7 +37,7 @@ Exit status:
     0  nothing is failing; maintenance does not count
     1  warning: a server, a node or some instances are failing
     2  critical: there is no leader, or a service has no usable instance
-    3  the agent could not be asked, or the command line is wrong`,
+    3  unknown: no response, no permission, or a wrong command line`,
 	failureCode: exitStatusUnknown,
 	options: func(fs *flag.FlagSet) action {
 		asJSON := formatFlag(fs)
@@ -62,6 +62,9 @@ func status(ctx context.Context, c *invocation, asJSON, all bool) error {
 	switch {
 	case err != nil:
 		return err
+	case s.Level == apitypes.LevelOK && s.Filtered && service == "" && len(s.Quorum.Servers) == 0:
+		// A monitoring script that has lost its token must not stay green.
+		return errors.New("the cluster has a leader, but the token may not read its nodes, so their health is unknown: use a token with read permission for nodes and services")
 	case asJSON:
 		if err := printJSON(c.stdout, s); err != nil {
 			return err

@@ -43,6 +43,13 @@ func TestStatusExitCodes(t *testing.T) {
 	}
 }
 
+func TestStatusWithoutPermissionIsUnknown(t *testing.T) {
+	s := &api.ClusterStatus{Level: "ok", Filtered: true, Quorum: api.Quorum{OK: true}}
+	if output, code := runStatusAgainst(t, s); code != exitStatusUnknown || strings.Contains(output, "OK") {
+		t.Errorf("exit %d, want %d: %s", code, exitStatusUnknown, output)
+	}
+}
+
 func TestStatusFitsOneScreen(t *testing.T) {
 	s := &api.ClusterStatus{Level: "critical", Time: time.Unix(1e9, 0), Stale: true, Filtered: true}
 	for i := range 500 {
