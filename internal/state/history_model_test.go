@@ -145,7 +145,10 @@ func checkBatching(t *testing.T, r *rand.Rand, log []Entry, views []*View) {
 		if log = log[n:]; r.IntN(3) == 0 {
 			var saved bytes.Buffer
 			err := SaveView(&saved, m.View)
-			if m.View, err = LoadView(&saved); err != nil {
+			if err == nil {
+				m.View, err = LoadView(&saved)
+			}
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
