@@ -114,3 +114,40 @@ func TestRevertYieldsToAConcurrentWrite(t *testing.T) {
 		t.Errorf("revert = %d %s and left %q, want 409 and the concurrent value", rec.Code, rec.Body, value)
 	}
 }
+
+// lockingStore calls lock just before each write.
+type lockingStore struct {
+	*apitest.Store
+	lock func()
+}
+
+func (s lockingStore) Write(ctx context.Context, cmd []byte) (state.Result, error) {
+	s.lock()
+	return s.Store.Write(ctx, cmd)
+}
+
+func TestRevertRefusesToChangeALockedKey(t *testing.T) {
+	for _, to := range []uint64{0, 1} { // the revert would delete the key, or overwrite it
+		w := newWorld()
+		w.mustSend(t, `PUT catalog/register {"Node":"n1","Address":"10.0.0.1"}`, "PUT history/tracked/a/")
+		var session struct{ ID string }
+		if err := json.Unmarshal(w.send("", `PUT session/create {"Node":"n1","NodeChecks":[]}`).Body.Bytes(), &session); err != nil {
+			t.Fatal(err)
+		}
+		path := fmt.Sprint("history/revert/a/?recurse&to=", w.store.View().Index+to)
+		w.mustSend(t, "PUT kv/a/lock old", "PUT kv/a/lock new", "PUT kv/a/other 1")
+		// The lock comes after the plan and keeps the value, so the history does not show it.
+		store := lockingStore{w.store, func() { w.mustSend(t, "PUT kv/a/lock?acquire="+session.ID+" new") }}
+		raced := httptest.NewRecorder()
+		api.New(api.Config{Store: store}).ServeHTTP(raced, httptest.NewRequest("PUT", "/v1/"+path, nil))
+		for _, rec := range []*httptest.ResponseRecorder{raced, w.send("", "PUT "+path), w.send("", "PUT "+path+"&dry-run")} {
+			if rec.Code != 409 || !strings.Contains(rec.Body.String(), `lock on "a/lock"`) {
+				t.Errorf("%s = %d %s, want 409 with the locked key", path, rec.Code, rec.Body)
+			}
+		}
+		if got := w.send("", "GET kv/a/lock?raw").Body.String() + w.send("", "GET kv/a/other?raw").Body.String(); got != "new1" {
+			t.Errorf("%s left the values %q", path, got)
+		}
+		w.mustSend(t, fmt.Sprint("PUT history/revert/a/?recurse&to=", w.store.View().Index-2)) // changes only a/other
+	}
+}

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -137,32 +139,54 @@ func (a *API) historyRevert(c *call) (any, error) {
 		return nil, err
 	}
 	v := a.cfg.Store.View()
-	changes, index, err := v.PlanRevert(r)
+	r.CAS = c.params.number("cas")
+	changes, err := planRevert(v, r)
 	if err != nil {
-		return nil, Invalidf("%v", err)
-	}
-	if c.params.has("cas") && index > c.params.number("cas") {
-		return nil, errRevertConflict
+		return nil, err
 	}
 	r.CAS = v.ClientIndex()
 	result := apitypes.Revert{Index: r.CAS, Changes: mapSlice(changes, func(change state.RevertChange) apitypes.RevertChange { return toRevertChange(v, change) })}
 	if len(changes) == 0 || c.params.flag("dry-run") {
 		return result, nil
 	}
-	switch res, err := a.submit(c, state.RevertCommand(r)); {
+	switch res, err := a.submit(c, state.RevertUnlockedCommand(r)); {
 	case err != nil:
 		return nil, err
 	case res.Err != "":
 		return nil, Invalidf("%s", res.Err)
 	case !res.OK:
-		return nil, errRevertConflict
+		_, reason := planRevert(a.cfg.Store.View(), r)
+		return nil, cmp.Or(reason, revertConflict(""))
 	default:
 		result.Index = res.Index
 		return result, nil
 	}
 }
 
-var errRevertConflict = &Error{kindConflict, "Nothing was reverted because a key has changed in the meantime: review the history and try again"}
+// planRevert returns the changes that r would make in v, or the reason to refuse it.
+func planRevert(v *state.View, r state.Revert) ([]state.RevertChange, error) {
+	changes, index, err := v.PlanRevert(r)
+	newest, _ := v.KeyHistory(r.Key, r.Recurse, state.HistoryQuery{Limit: 1}, nil)
+	partIsLost := func(t state.Truncation) bool { return t.Index > r.To && len(t.Subject) > len(r.Key) }
+	switch locked := state.FirstLocked(v.KV, changes); {
+	case err != nil && slices.ContainsFunc(newest.Truncated, partIsLost):
+		return nil, Invalidf("%v. Revert the other subfolders or keys one by one", err)
+	case err != nil:
+		return nil, Invalidf("%v", err)
+	case r.CAS != 0 && len(newest.Versions) > 0 && newest.Versions[0].Index > r.CAS:
+		return nil, revertConflict(fmt.Sprintf(" (%q at index %d)", newest.Versions[0].Key, newest.Versions[0].Index))
+	case r.CAS != 0 && index > r.CAS: // a backup was restored
+		return nil, revertConflict("")
+	case locked != nil:
+		return nil, &Error{kindConflict, fmt.Sprintf("Nothing was reverted because a session holds the lock on %q: "+
+			"revert the other subfolders or keys one by one, or wait until the lock is released", locked.Key)}
+	}
+	return changes, nil
+}
+
+func revertConflict(detail string) error {
+	return &Error{kindConflict, "Nothing was reverted because a key has changed in the meantime" + detail + ": review the history and try again"}
+}
 
 func toRevertChange(v *state.View, change state.RevertChange) apitypes.RevertChange {
 	out := apitypes.RevertChange{Key: change.Key, Action: "delete"}

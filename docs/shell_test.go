@@ -38,7 +38,7 @@ type shell struct {
 	in           io.WriteCloser // bash's standard input
 	out          chan string    // bash's output lines; closed when it exits
 	ids          uuidMap        // UUIDs printed by earlier commands
-	revertTo     string         // the -to flag of the last undo command that was printed
+	undoFlags    [2]string      // the last match of each revertFlags pattern in the output
 	agentStarted bool
 
 	pollTimeout time.Duration // how long to wait for output to match the page; 0 after the first timeout
@@ -131,7 +131,7 @@ func reserveLoopbackNet(t testing.TB) string {
 	return ""
 }
 
-var revertToFlag = regexp.MustCompile(` -to=\d+`)
+var revertFlags = [2]*regexp.Regexp{regexp.MustCompile(` -to=\d+`), regexp.MustCompile(` -unchanged-since=\d+`)}
 
 var pageAddr = regexp.MustCompile(`\b127\.0\.0\.(\d+)`)
 
@@ -140,8 +140,10 @@ var pageAddr = regexp.MustCompile(`\b127\.0\.0\.(\d+)`)
 // names.
 func (s *shell) toActual(text string) string {
 	text = s.ids.toActual(text)
-	if s.revertTo != "" && strings.HasPrefix(text, "praetor kv revert ") {
-		text = revertToFlag.ReplaceAllString(text, s.revertTo)
+	for i, actual := range s.undoFlags {
+		if actual != "" && strings.HasPrefix(text, "praetor kv revert ") {
+			text = revertFlags[i].ReplaceAllString(text, actual)
+		}
 	}
 	return pageAddr.ReplaceAllString(strings.ReplaceAll(text, "localhost", "127.0.0.1"), s.addrPrefix+"$1")
 }
@@ -160,8 +162,10 @@ func (s *shell) toDocumented(text string) string {
 func (s *shell) runCommand(c command, rewrite bool) ([]string, int, error) {
 	out, code, err := s.runWithRetry(c, rewrite)
 	s.ids.learn(c.output, out)
-	if to := revertToFlag.FindString(strings.Join(out, "\n")); to != "" {
-		s.revertTo = to
+	for i, pattern := range revertFlags {
+		if actual := pattern.FindString(strings.Join(out, "\n")); actual != "" {
+			s.undoFlags[i] = actual
+		}
 	}
 	for i := range out {
 		out[i] = s.ids.toDocumented(out[i])

@@ -37,6 +37,7 @@ type QueryMeta struct {
 	KnownLeader bool          // whether the server knows of a leader
 	LastContact time.Duration // how long ago the server's state was current
 	Consistency string        // the mode that was used: "leader", "consistent" or "stale"
+	Filtered    bool          // ACLs hid some results; never reported to a request without a token
 }
 
 // values returns the options as query parameters.
@@ -73,5 +74,6 @@ func parseQueryMeta(h http.Header) QueryMeta {
 		KnownLeader: h.Get("X-Consul-KnownLeader") == "true",
 		LastContact: time.Duration(age) * time.Millisecond,
 		Consistency: h.Get("X-Consul-Effective-Consistency"),
+		Filtered:    h.Get("X-Consul-Results-Filtered-By-Acls") == "true",
 	}
 }

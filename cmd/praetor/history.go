@@ -45,7 +45,7 @@ flapping check cannot hide a key change.`,
 			case len(c.args) == 1 && c.args[0] == "":
 				return usageError("the service name is empty: omit it to show everything")
 			}
-			return explainOldAgent(showHistory(ctx, newTimeline(c), *node, o, *asJSON))
+			return explainHistoryRead(showHistory(ctx, newTimeline(c), *node, o, *asJSON))
 		}
 	},
 }
@@ -72,19 +72,21 @@ func showHistory(ctx context.Context, t *timeline, node string, o client.History
 		Health client.HealthHistory
 		Keys   *client.KeyHistory `json:",omitempty"`
 	}
+	var meta, keysMeta client.QueryMeta
 	history, subject := t.client.History, ""
 	switch {
 	case len(t.args) == 1:
 		subject = fmt.Sprintf(" for service %q", t.args[0])
-		all.Health, _, err = history.Service(ctx, t.args[0], o)
+		all.Health, meta, err = history.Service(ctx, t.args[0], o)
 	case node != "":
 		subject = fmt.Sprintf(" for node %q", node)
-		all.Health, _, err = history.Node(ctx, node, o)
+		all.Health, meta, err = history.Node(ctx, node, o)
 	default:
-		if all.Health, _, err = history.Health(ctx, o); err == nil {
-			all.Keys, err = recentKeyChanges(ctx, t.invocation, o)
+		if all.Health, meta, err = history.Health(ctx, o); err == nil {
+			all.Keys, keysMeta, err = recentKeyChanges(ctx, t.invocation, o)
 		}
 	}
+	defer t.noteFiltered(meta.Filtered || keysMeta.Filtered)
 	switch {
 	case err != nil:
 		return err
@@ -95,7 +97,7 @@ func showHistory(ctx context.Context, t *timeline, node string, o client.History
 	}
 	t.addHealthEvents(ctx, all.Health.Events, o.QueryOptions)
 	if all.Keys != nil {
-		t.addKeyVersions(ctx, all.Keys.Versions, o.QueryOptions)
+		t.addKeyVersions(ctx, all.Keys.Versions, keysMeta.Index, o.QueryOptions)
 	}
 	t.print()
 	t.printCoverage("health events"+subject, len(all.Health.Events), all.Health.HistoryCoverage, o)
@@ -111,17 +113,25 @@ func showHistory(ctx context.Context, t *timeline, node string, o client.History
 
 // recentKeyChanges returns the changes of all tracked keys. If the token may not list
 // keys, it says so and returns nil, because the health events are still useful.
-func recentKeyChanges(ctx context.Context, c *invocation, o client.HistoryOptions) (*client.KeyHistory, error) {
-	keys, _, err := c.client.History.Tree(ctx, "", o)
+func recentKeyChanges(ctx context.Context, c *invocation, o client.HistoryOptions) (*client.KeyHistory, client.QueryMeta, error) {
+	keys, meta, err := c.client.History.Tree(ctx, "", o)
 	if e := (*client.Error)(nil); errors.As(err, &e) && strings.HasPrefix(e.Message, "Permission denied") {
 		fmt.Fprintln(c.stderr, "Key changes are omitted because the token may not list all keys; use 'praetor kv history -recurse PREFIX'.")
-		return nil, nil
+		return nil, meta, nil
 	}
-	return &keys, err
+	return &keys, meta, err
 }
 
 var errNotRecording = errors.New("the cluster is not recording history: every server must run a version that supports it, " +
 	"as many servers as bootstrap_expect must have joined, and none may set history { enabled = false }. 'praetor members' shows the versions")
+
+// explainHistoryRead is explainOldAgent for a command that accepts -stale.
+func explainHistoryRead(err error) error {
+	if e := (*client.Error)(nil); errors.As(err, &e) && strings.HasPrefix(e.Message, "No cluster leader") {
+		return fmt.Errorf("%s. With -stale, any running server can answer from its own copy", e.Message)
+	}
+	return explainOldAgent(err)
+}
 
 // explainOldAgent replaces the error with which an agent rejects an unknown endpoint.
 func explainOldAgent(err error) error {

@@ -40,3 +40,22 @@ func TestHistoryCommandsExplainAnOldAgent(t *testing.T) {
 		}
 	}
 }
+
+func TestHistoryCommandsReportFilteredResults(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-Consul-Results-Filtered-By-Acls", "true")
+		body := `{"Recording":true,"Tracked":true}`
+		if strings.HasSuffix(r.URL.Path, "/tracked") {
+			body = "[]"
+		}
+		w.Write([]byte(body))
+	}))
+	defer s.Close()
+	t.Setenv("CONSUL_HTTP_ADDR", s.URL)
+	for _, line := range []string{"history", "history web", "kv track", "kv history -recurse a/"} {
+		var out bytes.Buffer
+		if code := run(t.Context(), strings.Fields(line), streams{nil, &out, &out}); code != 0 || !strings.Contains(out.String(), "token may not read") {
+			t.Errorf("%s: exit %d: %s", line, code, &out)
+		}
+	}
+}

@@ -84,6 +84,13 @@ func (t *timeline) printCoverage(what string, n int, c client.HistoryCoverage, o
 	}
 }
 
+// noteFiltered tells the user if ACLs hid part of a result.
+func (t *timeline) noteFiltered(filtered bool) {
+	if filtered {
+		fmt.Fprintln(t.stderr, "Some results are omitted because the token may not read them.")
+	}
+}
+
 var truncationReasons = map[string]string{
 	"count":   "was dropped: it had too many records",
 	"bytes":   "was dropped: the size limit was reached",
@@ -145,8 +152,9 @@ func describeEvent(e client.HealthEvent) string {
 	return subject + ": " + strings.TrimPrefix(strings.TrimPrefix(e.Type, "node-"), "service-")
 }
 
-// addKeyVersions adds one entry for each write. versions is ordered newest first.
-func (t *timeline) addKeyVersions(ctx context.Context, versions []client.KeyVersion, o client.QueryOptions) {
+// addKeyVersions adds one entry for each write. versions is ordered newest first, and
+// was read at the index asOf.
+func (t *timeline) addKeyVersions(ctx context.Context, versions []client.KeyVersion, asOf uint64, o client.QueryOptions) {
 	var newer []client.KeyVersion
 	for len(newer) < len(versions) {
 		write := versions[len(newer):]
@@ -154,7 +162,7 @@ func (t *timeline) addKeyVersions(ctx context.Context, versions []client.KeyVers
 			write = write[:end]
 		}
 		e := describeWrite(write)
-		e.details = slices.Concat(e.details, t.writer(ctx, write[0].AccessorID, o), t.undoLines(ctx, write, newer, o))
+		e.details = slices.Concat(e.details, t.writer(ctx, write[0].AccessorID, o), t.undoLines(ctx, write, newer, asOf, o))
 		t.entries = append(t.entries, e)
 		newer = versions[:len(newer)+len(write)]
 	}
@@ -194,25 +202,29 @@ func describeVersion(v client.KeyVersion) (title string, diff []string) {
 	return fmt.Sprintf("key %s %s", v.Key, verb), diffContent(v.Previous, content)
 }
 
-// undoLines returns the commands that undo a write, given all newer versions.
-func (t *timeline) undoLines(ctx context.Context, write, newer []client.KeyVersion, o client.QueryOptions) (lines []string) {
+// undoLines returns the commands that undo a write, given all newer versions. The
+// commands fail if one of their keys changes after asOf.
+func (t *timeline) undoLines(ctx context.Context, write, newer []client.KeyVersion, asOf uint64, o client.QueryOptions) (lines []string) {
 	if slices.ContainsFunc(write, func(v client.KeyVersion) bool { return !v.Created && v.Previous == nil }) {
 		return nil // the earlier state is unknown
 	}
-	undo := func(key string, recurse bool) string {
-		label := "undo: "
-		if slices.ContainsFunc(newer, func(v client.KeyVersion) bool { return v.Key == key || recurse && strings.HasPrefix(v.Key, key) }) {
-			label = "undo, along with later changes: "
-		}
-		return label + revertCommandLine(t.flags, key, client.RevertOptions{To: write[0].Index - 1, Recurse: recurse})
-	}
+	to := write[0].Index - 1
 	if len(write) > 1 {
-		if prefix := t.revertiblePrefix(ctx, write, o); prefix != "" {
-			return []string{undo(prefix, true)}
+		// Reverting the folder would also undo later changes to unrelated keys in it.
+		switch prefix := t.revertiblePrefix(ctx, write, o); {
+		case prefix == "":
+		case !slices.ContainsFunc(newer, func(v client.KeyVersion) bool { return strings.HasPrefix(v.Key, prefix) }):
+			return []string{"undo: " + revertCommandLine(t.flags, prefix, client.RevertOptions{To: to, Recurse: true, CAS: asOf})}
+		case len(write) > maxKeysPerWrite:
+			return []string{"preview an undo, along with later changes: " + commandLine(t.flags, "kv revert", prefix, "-recurse", "-dry-run", fmt.Sprint("-to=", to))}
 		}
 	}
 	for _, v := range write[:min(len(write), maxKeysPerWrite)] {
-		lines = append(lines, undo(v.Key, false))
+		label := "undo: "
+		if slices.ContainsFunc(newer, func(later client.KeyVersion) bool { return later.Key == v.Key }) {
+			label = "undo, along with later changes: "
+		}
+		lines = append(lines, label+revertCommandLine(t.flags, v.Key, client.RevertOptions{To: to, CAS: asOf}))
 	}
 	if len(write) > maxKeysPerWrite {
 		lines = append(lines, "undo the rest: revert each folder with -recurse and the same -to")

@@ -25,13 +25,19 @@ read a key may also read its old values.
     Success! Tracking keys with prefix: config/
 
 Without a prefix, lists the tracked prefixes. With -stop, stops tracking the
-prefix and discards its history.`,
+prefix. That permanently discards the recorded versions of its keys, except
+those that another tracked prefix covers, so if there are any, -stop also
+requires -purge.`,
 	options: func(fs *flag.FlagSet) action {
 		stop := fs.Bool("stop", false, "stop tracking the prefix and discard its history")
+		purge := fs.Bool("purge", false, "with -stop, confirm that the recorded versions are to be discarded")
 		stale, asJSON := staleFlag(fs), formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
+			if *purge && !*stop {
+				return usageError("-purge requires -stop; to erase old values and keep tracking, use 'praetor kv history -purge'")
+			}
 			if len(c.args) == 0 && !*stop {
-				return explainOldAgent(listTracked(ctx, newTimeline(c), readOptions(*stale), *asJSON))
+				return explainHistoryRead(listTracked(ctx, newTimeline(c), readOptions(*stale), *asJSON))
 			}
 			if len(c.args) == 0 || c.args[0] == "" {
 				return usageError("a prefix is required: use / for every key")
@@ -43,25 +49,50 @@ prefix and discards its history.`,
 			if err := c.rejectFlags("with a prefix", "stale", "format"); err != nil {
 				return err
 			}
-			write, done := c.client.History.Track, "Tracking"
 			if *stop {
-				write, done = c.client.History.Untrack, "Stopped tracking"
+				return explainOldAgent(kvUntrack(ctx, c, prefix, *purge))
 			}
-			if err := write(ctx, prefix); err != nil {
+			if err := c.client.History.Track(ctx, prefix); err != nil {
 				return explainOldAgent(err)
 			}
-			fmt.Fprintf(c.stdout, "Success! %s keys with prefix: %s\n", done, c.args[0])
+			fmt.Fprintf(c.stdout, "Success! Tracking keys with prefix: %s\n", c.args[0])
 			return nil
 		}
 	},
 }
 
-func listTracked(ctx context.Context, t *timeline, o client.QueryOptions, asJSON bool) error {
-	tracked, _, err := t.client.History.Tracked(ctx, o)
+func kvUntrack(ctx context.Context, c *invocation, prefix string, purge bool) error {
+	tracked, _, err := c.client.History.Tracked(ctx, client.QueryOptions{})
 	if err != nil {
 		return err
 	}
-	if len(tracked) == 0 && !asJSON {
+	var h client.KeyHistory
+	// The list is sorted, so a wider prefix, which keeps the history, comes first.
+	if i := slices.IndexFunc(tracked, func(p client.TrackedPrefix) bool { return strings.HasPrefix(prefix, p.Prefix) }); i >= 0 && tracked[i].Prefix == prefix {
+		if h, _, err = c.client.History.Tree(ctx, prefix, client.HistoryOptions{Limit: 1}); err != nil {
+			return err
+		}
+	}
+	if len(h.Versions) > 0 && !purge {
+		return fmt.Errorf("keys under %q have recorded versions, which -stop discards permanently. To stop anyway, add -purge", c.args[0])
+	}
+	if err := c.client.History.Untrack(ctx, prefix); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.stdout, "Success! Stopped tracking keys with prefix: %s\n", c.args[0])
+	if len(h.Versions) > 0 {
+		fmt.Fprintln(c.stderr, "Their recorded versions were discarded, except where another tracked prefix covers them.")
+	}
+	return nil
+}
+
+func listTracked(ctx context.Context, t *timeline, o client.QueryOptions, asJSON bool) error {
+	tracked, meta, err := t.client.History.Tracked(ctx, o)
+	if err != nil {
+		return err
+	}
+	defer t.noteFiltered(meta.Filtered)
+	if len(tracked) == 0 && !asJSON && !meta.Filtered {
 		fmt.Fprintln(t.stderr, "No tracked prefixes found. Start with 'praetor kv track PREFIX'.")
 	}
 	return printList(t.stdout, asJSON, tracked, []string{"Prefix", "Since"}, func(p client.TrackedPrefix) []string {
@@ -82,7 +113,7 @@ its writer and the command that undoes it. Long values are abbreviated;
     2030-01-02 11:58:30Z  1h1m ago  index 811  key config/db changed
         - 10.0.0.5:5432
         + 10.0.0.5:5433
-        undo: praetor kv revert -to=810 config/db
+        undo: praetor kv revert -to=810 -unchanged-since=811 config/db
 
 -purge erases the old values, such as a secret that was stored by mistake.
 Overwrite or delete the key first. A purge cannot be undone, and it does not
@@ -105,7 +136,7 @@ reach the servers' Raft logs, their snapshots or your backups.
 			if err != nil {
 				return err
 			}
-			return explainOldAgent(kvHistory(ctx, newTimeline(c), key, *recurse, o, *asJSON))
+			return explainHistoryRead(kvHistory(ctx, newTimeline(c), key, *recurse, o, *asJSON))
 		}
 	},
 }
@@ -115,7 +146,8 @@ func kvHistory(ctx context.Context, t *timeline, key string, recurse bool, o cli
 	if recurse {
 		read = t.client.History.Tree
 	}
-	h, _, err := read(ctx, key, o)
+	h, meta, err := read(ctx, key, o)
+	defer t.noteFiltered(meta.Filtered)
 	switch {
 	case err != nil:
 		return err
@@ -126,7 +158,7 @@ func kvHistory(ctx context.Context, t *timeline, key string, recurse bool, o cli
 	case !h.Tracked && len(h.Versions) == 0:
 		return fmt.Errorf("%q is not tracked, so it has no history. To record future changes, run: %s", cmp.Or(key, "/"), commandLine(t.flags, "kv track", key))
 	}
-	t.addKeyVersions(ctx, h.Versions, o.QueryOptions)
+	t.addKeyVersions(ctx, h.Versions, meta.Index, o.QueryOptions)
 	t.print()
 	t.printCoverage("key changes", len(h.Versions), h.HistoryCoverage, o)
 	if len(h.Versions) == 0 && !recurse && strings.HasSuffix(key, "/") {
@@ -157,8 +189,11 @@ func kvPurge(ctx context.Context, c *invocation, key string, recurse bool) error
 		return err
 	}
 	fmt.Fprintf(c.stdout, "Success! Purged the history of %s: %s\n", what, key)
-	fmt.Fprint(c.stderr, "Current values are unchanged. Old values remain in the servers' Raft logs and snapshots until\n"+
-		"those are replaced, and in every earlier backup. If one was a secret, rotate it.\n")
+	fmt.Fprint(c.stderr, `Current values are unchanged, and the next write records them again: if a key still holds
+a secret, overwrite or delete it and purge again. Old values remain in the servers' Raft
+logs and snapshots until those are replaced, and in every earlier backup. A value that a
+check printed stays in the health history until it expires. If one was a secret, rotate it.
+`)
 	return nil
 }
 
@@ -179,8 +214,9 @@ index. Use -dry-run to see the changes first.
 
     $ praetor kv revert -recurse -dry-run -to=810 config/
 
-Nothing is written if the history does not reach back to the index, or if
-somebody changes one of the keys while the command runs.`,
+Nothing is written if the history does not reach back to the index, if a
+session holds a key that would change, or if somebody changes one of the keys
+while the command runs.`,
 	options: func(fs *flag.FlagSet) action {
 		var o client.RevertOptions
 		fs.Uint64Var(&o.To, "to", 0, "restore the state as of this `index`")
@@ -202,6 +238,8 @@ somebody changes one of the keys while the command runs.`,
 			switch {
 			case err != nil:
 				return explainOldAgent(err)
+			case len(r.Changes) == 0 && !o.Recurse && strings.HasSuffix(key, "/"):
+				return fmt.Errorf("nothing was reverted: to include the keys in the folder %q, add -recurse", key)
 			case *asJSON:
 				return printJSON(c.stdout, r)
 			}
@@ -223,15 +261,13 @@ func printRevert(c *invocation, key string, o client.RevertOptions, r client.Rev
 		keys = fmt.Sprintf("%d keys", len(r.Changes))
 	}
 	switch {
-	case len(r.Changes) == 0 && !o.Recurse && strings.HasSuffix(key, "/"):
-		fmt.Fprintln(c.stdout, "Nothing to revert. To include the keys in this folder, add -recurse.")
 	case len(r.Changes) == 0:
 		fmt.Fprintf(c.stdout, "Nothing to revert: %s is the same as at index %d\n", c.args[0], o.To)
 	case o.DryRun:
 		o.CAS = r.Index
 		fmt.Fprintf(c.stdout, "Dry run: %s would change. To apply exactly this, run:\n%s%s\n", keys, detailIndent, revertCommandLine(c.flags, key, o))
 	default:
-		undo := revertCommandLine(c.flags, key, client.RevertOptions{To: r.Index - 1, Recurse: o.Recurse})
+		undo := revertCommandLine(c.flags, key, client.RevertOptions{To: r.Index - 1, Recurse: o.Recurse, CAS: r.Index})
 		fmt.Fprintf(c.stdout, "Success! Reverted %s to index %d\nundo: %s\n", keys, o.To, undo)
 	}
 }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -90,5 +91,17 @@ func TestIdleLeaderDropsOldRecords(t *testing.T) {
 	}
 	if g.advance(2 * time.Minute); g.leader().View().Index != v.Index {
 		t.Error("the leader keeps writing although nothing is left to drop")
+	}
+}
+
+func TestLeaderWarnsThatHistoryCannotBeDisabled(t *testing.T) {
+	g := newGroup(t, 3, withExpect(3))
+	g.waitForHistory()
+	g.mustApply(g.nodes[0], TransferCommand("id-1"))
+	g.nodes[2].cfg.History.Disabled = true
+	g.mustApply(g.nodes[0], TransferCommand("id-3"))
+	g.advance(time.Second)
+	if trace := strings.Join(g.nodes[2].trace, "\n"); strings.Count(trace, "enabled = false has no effect") != 1 {
+		t.Errorf("want one warning in the trace:\n%s", trace)
 	}
 }

@@ -101,6 +101,9 @@ func (s *Server) runDuties(now time.Duration) {
 		d.nextFullReconcile = now
 		d.timers = newTimers()
 		d.timers.start(now, s.machine.View.KV.Timers())
+		if s.cfg.History.Disabled && s.machine.View.History.Recording() {
+			s.warn(now, "history: enabled = false has no effect, because the cluster has already started recording")
+		}
 	}
 	if d.nextFullReconcile <= now {
 		s.markAllDirty()

@@ -18,6 +18,7 @@ const (
 	historyPurge
 	historyRevert
 	historySweep
+	historyRevertUnlocked
 )
 
 // A historyCommand is a command of kindHistory. Its payload is one of:
@@ -51,6 +52,11 @@ func PurgeCommand(key string, recurse bool) []byte {
 // [View.PlanRevert] returns when the command is applied.
 func RevertCommand(r Revert) []byte { return encodeHistory(historyRevert, r) }
 
+// RevertUnlockedCommand is like RevertCommand, but changes nothing, and its Result is not
+// OK, if a session holds a key that it would change. Revert.CAS cannot ensure that,
+// because acquiring a lock is not recorded unless it changes the value or flags.
+func RevertUnlockedCommand(r Revert) []byte { return encodeHistory(historyRevertUnlocked, r) }
+
 // SweepCommand encodes a command that sets the limits and drops the records that exceed
 // them, including those that are too old as of the command's stamp.
 func SweepCommand(l HistoryLimits) []byte {
@@ -67,7 +73,7 @@ func decodeHistory(b []byte) (historyCommand, error) {
 	r := wire.NewReader(b)
 	c := historyCommand{op: historyOp(r.Byte())}
 	switch c.op {
-	case historyTrack, historyUntrack, historyPurge, historyRevert:
+	case historyTrack, historyUntrack, historyPurge, historyRevert, historyRevertUnlocked:
 		c.Revert = Revert{Key: r.String(kv.MaxKey), Recurse: r.Bool(), To: r.Uvarint(), CAS: r.Uvarint()}
 	case historySweep:
 		c.limits = HistoryLimits{Health: history.ReadLimits(r), Keys: history.ReadLimits(r)}
@@ -94,8 +100,8 @@ func (s *stores) applyHistory(payload []byte) (ok bool, err error) {
 		return true, s.untrack(c.Key)
 	case historyPurge:
 		return true, s.purge(c.Key, c.Recurse)
-	case historyRevert:
-		return s.revert(c.Revert)
+	case historyRevert, historyRevertUnlocked:
+		return s.revert(c.Revert, c.op == historyRevertUnlocked)
 	}
 	t := s.historyTxn()
 	t.health.Sweep(s.stamp, c.limits.Health)

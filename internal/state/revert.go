@@ -125,10 +125,21 @@ func (h *History) versionAt(key string, s *history.Stream, index uint64, incompl
 	return nil, ""
 }
 
-// revert applies a RevertCommand. No transaction may be open.
-func (s *stores) revert(r Revert) (ok bool, err error) {
+// FirstLocked returns the first entry that is among the changes and held by a session, or
+// nil.
+func FirstLocked(keys *kv.State, changes []RevertChange) *kv.Entry {
+	for _, c := range changes {
+		if e, _ := keys.Get(c.Key, nil); e != nil && e.Session != "" {
+			return e
+		}
+	}
+	return nil
+}
+
+// revert applies a RevertCommand or a RevertUnlockedCommand. No transaction may be open.
+func (s *stores) revert(r Revert, onlyUnlocked bool) (ok bool, err error) {
 	changes, last, err := s.historyState.planRevert(s.kvState, s.stamp.Index-1, r)
-	if err != nil || r.CAS != 0 && last > r.CAS {
+	if err != nil || r.CAS != 0 && last > r.CAS || onlyUnlocked && FirstLocked(s.kvState, changes) != nil {
 		return false, err
 	}
 	for _, c := range changes {

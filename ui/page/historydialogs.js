@@ -67,7 +67,7 @@ export function confirmPurge(key) {
   confirm({
     title: `Purge the history of ${nameOf(key)}?`, button: 'Purge',
     text: html`<p>Old values will be deleted permanently, and earlier changes can no longer be undone. Current values are not affected, so overwrite a secret before you purge it.</p>
-      <p>Existing snapshots and backups still contain the old values, so replace any secret that was exposed.</p>`,
+      <p>Existing snapshots and backups still contain the old values, as does the health history if a check printed them, so replace any secret that was exposed.</p>`,
     copy: [curl(path, {method: 'DELETE'}), praetor('kv history', '-purge', ...keyArguments(key))],
     async action() {
       await remove(path)
@@ -100,7 +100,7 @@ export function confirmUntrack(prefix) {
   confirm({
     title: `Stop tracking ${nameOf(prefix)}?`, button: 'Stop tracking',
     text: html`<p>Changes to keys with this prefix will no longer be recorded, and <b>their history will be deleted permanently</b>. This does not affect keys that another tracked prefix covers.</p>`,
-    copy: [curl(trackPath(prefix), {method: 'DELETE'}), praetor('kv track', '-stop', ...keyOperands(prefix))],
+    copy: [curl(trackPath(prefix), {method: 'DELETE'}), praetor('kv track', '-stop', '-purge', ...keyOperands(prefix))],
     async action() {
       await remove(trackPath(prefix))
       toast(`Stopped tracking ${nameOf(prefix)}`)
