@@ -230,7 +230,7 @@ func TestRunWarnsAboutExpiry(t *testing.T) {
 		go p.Run(t.Context())
 		time.Sleep(expiryCheckInterval)
 		synctest.Wait()
-		if got := log.String(); strings.Count(got, "in force") != 1 || strings.Count(got, "expired at") != 1 {
+		if got := log.String(); strings.Count(got, "level=INFO") != 1 || strings.Count(got, "expired at") != 1 {
 			t.Error(got)
 		}
 	})
