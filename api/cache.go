@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"strconv"
@@ -32,6 +33,11 @@ func (a *API) fetch(ctx context.Context, r *http.Request) *bufferedResponse {
 	resp := &bufferedResponse{header: http.Header{}}
 	a.serveUncached(resp, r.Clone(fetchCtx))
 	resp.index, _ = strconv.ParseUint(resp.header.Get("X-Consul-Index"), 10, 64)
+	// If a server fails in the middle of a response, the proxy has no connection to abort.
+	if resp.cacheable() && resp.header.Get("Content-Type") == "application/json" && !json.Valid(resp.body) {
+		resp = &bufferedResponse{header: http.Header{}}
+		http.Error(resp, "The server's response is incomplete; try again", http.StatusInternalServerError)
+	}
 	return resp
 }
 

@@ -26,7 +26,21 @@ type clientAgent struct {
 	requests   atomic.Int64 // number of requests forwarded to the server
 	serverDown atomic.Bool
 	serverHung atomic.Bool
+	truncate   atomic.Bool // the server fails halfway through each response
 	lostAt     time.Time // when gossip declared the server failed
+}
+
+// truncatingWriter drops the second half of each write while enabled is set.
+type truncatingWriter struct {
+	http.ResponseWriter
+	enabled *atomic.Bool
+}
+
+func (w truncatingWriter) Write(b []byte) (int, error) {
+	if w.enabled.Load() {
+		b = b[:len(b)/2]
+	}
+	return w.ResponseWriter.Write(b)
 }
 
 func runCacheTest(t *testing.T, test func(c *clientAgent)) {
@@ -49,7 +63,7 @@ func runCacheTest(t *testing.T, test func(c *clientAgent)) {
 					http.Error(w, "No cluster leader", http.StatusInternalServerError)
 					return
 				}
-				c.server.ServeHTTP(w, r)
+				c.server.ServeHTTP(truncatingWriter{w, &c.truncate}, r)
 			})})
 		c.register(`{"Node":"n1","Address":"10.0.0.1","Service":{"Service":"web","Port":80}}`)
 		test(c)
@@ -325,4 +339,18 @@ func TestDiscoveryMaxStaleAllowsStaleReads(t *testing.T) {
 			t.Errorf("%s at age %v through a client: %q, want %q", test.target, test.age, got, test.mode)
 		}
 	}
+}
+
+func TestCacheIgnoresIncompleteResponses(t *testing.T) {
+	runCacheTest(t, func(c *clientAgent) {
+		want := c.get(cachedWeb, "", "MISS", "").Body.String()
+		c.truncate.Store(true)
+		c.register(`{"Node":"n1","Address":"10.0.0.1","Service":{"Service":"web","Port":81}}`)
+		if got := c.get(cachedWeb, "", "HIT", "0").Body.String(); got != want {
+			t.Errorf("cache hit = %s, want the last complete response", got)
+		}
+		if w := c.get(cachedWeb+"&passing", "", "MISS", ""); w.Code != http.StatusInternalServerError {
+			t.Errorf("cache miss: status %d, want 500", w.Code)
+		}
+	})
 }
