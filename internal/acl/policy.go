@@ -130,6 +130,14 @@ func (g *Grants) allTemplatedPolicies() []TemplatedPolicy {
 	return all
 }
 
+// HasService reports whether the grants include the identity of the named service. It is
+// part of the released API, through the public types that embed Grants.
+func (g *Grants) HasService(name string) bool {
+	return slices.ContainsFunc(g.allTemplatedPolicies(), func(p TemplatedPolicy) bool {
+		return p.TemplateName == serviceTemplate && strings.EqualFold(p.TemplateVariables.Name, name)
+	})
+}
+
 func (g *Grants) compile() error {
 	g.generated = nil
 	for _, p := range g.allTemplatedPolicies() {
