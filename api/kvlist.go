@@ -82,8 +82,8 @@ func checkPaging(q query, prefix string) error {
 	case !q.isPaged():
 	case q.flag("changes"):
 		return Invalidf("Cannot specify ?limit or ?after with ?changes: a partial list of changes cannot be applied")
-	case !q.flag("keys") && !q.flag("recurse"):
-		return Invalidf("Invalid use of ?limit or ?after: they require ?keys or ?recurse")
+	case q.has("after") && !q.flag("keys") && !q.flag("recurse"): // a single key is within any limit
+		return Invalidf("Invalid use of ?after: it requires ?keys or ?recurse")
 	case after != "" && !strings.HasPrefix(after, prefix):
 		return Invalidf("Invalid ?after: %.100q does not begin with the prefix %.100q; pass the last name of the previous page", after, prefix)
 	}
