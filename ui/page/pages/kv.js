@@ -10,7 +10,7 @@ import {folders, foldersFirst, listingPath, parent, tree} from '../folder.js'
 import {heading} from '../heading.js'
 import {keyHistory, keyHistoryPaths} from '../keyhistory.js'
 import {emptyList, rows, memoize, filter, sideBySide} from '../list.js'
-import {withResponse, empty, icon} from '../components.js'
+import {withResponse, empty, icon, isForbidden} from '../components.js'
 import {mayBeFiltered} from '../clusterstate.js'
 import {count} from '../format.js'
 
@@ -43,7 +43,11 @@ const isKey = id => id !== '' && !id.endsWith('/')
 /** @param {Route} route */
 function detail(route) {
   if (route.query.new) return newKeyForm(route.id)
-  if (isKey(route.id)) return html`<header>${breadcrumbs(route.id)}</header>${editor(route.id)}${keyHistory(route.id)}`
+  if (isKey(route.id)) {
+    // The history needs the same permission as the key, so one notice is enough.
+    const denied = isForbidden(app.live.responses.get(entryPath(route.id))?.status ?? 0)
+    return html`<header>${breadcrumbs(route.id)}</header>${editor(route.id)}${denied ? nothing : keyHistory(route.id)}`
+  }
   return route.id ? html`<header>${breadcrumbs(route.id)}</header>${folder(route.id)}${keyHistory(route.id)}` : nothing
 }
 
