@@ -27,7 +27,7 @@ type clientAgent struct {
 	serverDown atomic.Bool
 	serverHung atomic.Bool
 	truncate   atomic.Bool // the server fails halfway through each response
-	lostAt     time.Time // when gossip declared the server failed
+	lostAt     time.Time   // when gossip declared the server failed
 }
 
 // truncatingWriter drops the second half of each write while enabled is set.
