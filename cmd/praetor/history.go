@@ -24,8 +24,6 @@ With a service or -node, prints only its health events. They remain available
 after the service or node is gone.
 
     $ praetor history web
-    2030-01-02 03:12:09Z  9h47m ago  index 812  web on n1: check "http" passing -> critical
-        connection refused
 
 -limit applies to health events and key changes separately, so that a
 flapping check cannot hide a key change.`,
