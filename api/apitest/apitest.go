@@ -84,7 +84,7 @@ func (s *Store) Put(key, value string) uint64 {
 
 // Write implements api.Store: it applies one command as one log entry. History starts
 // with the first command that requires it, such as one that tracks a prefix, and its
-// clock stands still.
+// clock does not advance.
 func (s *Store) Write(ctx context.Context, cmd []byte) (state.Result, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
