@@ -19,7 +19,7 @@ type Level uint8
 // The levels.
 const (
 	FirstLevel  Level = 1 // the first release
-	NewestLevel Level = 5 // this release
+	NewestLevel Level = 6 // this release
 )
 
 // introducedAt maps each command feature that the first release lacks to the level that
