@@ -56,7 +56,7 @@ server. -show and -save change nothing and work on a read-only disk.`,
 			if _, err := os.Stat(*save); err == nil {
 				return fmt.Errorf("%s already exists; choose another file", *save)
 			}
-			r, err := agent.OpenRecovery(*dir, agent.LogDisk{})
+			r, err := agent.OpenRecovery(*dir, nil)
 			if err != nil {
 				return err
 			}

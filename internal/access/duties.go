@@ -6,14 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"praetor/internal/acl"
+	"praetor/internal/datadir"
 	"praetor/internal/state"
 )
 
@@ -131,12 +130,9 @@ func (g *Guard) SetUp(ctx context.Context) error {
 	return nil
 }
 
-// bootstrapResetFile is a file in the data directory. If it contains the index of the
-// last bootstrap, one more bootstrap is allowed.
-const bootstrapResetFile = "acl-bootstrap-reset"
-
 // Bootstrap stores the initial management token. The reset file is read on the server
-// that receives the request, whether or not it is the leader.
+// that receives the request, whether or not it is the leader. If it contains the index
+// of the last bootstrap, one more bootstrap is allowed.
 func (g *Guard) Bootstrap(ctx context.Context, t *acl.Token) (acl.Row, error) {
 	if err := g.SetUp(ctx); err != nil { // a configured token takes precedence
 		return nil, err
@@ -145,7 +141,7 @@ func (g *Guard) Bootstrap(ctx context.Context, t *acl.Token) (acl.Row, error) {
 		return nil, err
 	}
 	s := g.Store.View().ACL
-	if index := g.resetIndex(s); index > 0 && !g.consumeResetFile(bootstrapResetFile, index) {
+	if index := g.resetIndex(s); index > 0 && !g.consumeResetFile(datadir.BootstrapReset, index) {
 		return nil, acl.BootstrapDeniedError(index) // anyone can call this, so reject it without a log entry
 	}
 	return g.bootstrap(ctx, t, s.Bootstrap)
@@ -155,51 +151,27 @@ func (g *Guard) Bootstrap(ctx context.Context, t *acl.Token) (acl.Row, error) {
 // bootstrap. A promoted secondary that never replicated has no index of its own, but it
 // was protected by the primary's tokens and may have local tokens.
 func (g *Guard) resetIndex(s *acl.State) uint64 {
-	if s.ResetIndex() == 0 && (g.wasSecondary() || len(acl.All[*acl.Token](s, nil)) > 1) { // one is the anonymous token
+	if s.ResetIndex() == 0 && (g.Dir.Has(datadir.ACLSecondary) || len(acl.All[*acl.Token](s, nil)) > 1) { // one is the anonymous token
 		return 1
 	}
 	return s.ResetIndex()
 }
 
-// secondaryFile is an empty file that marks the data directory of a server that has run
-// in a secondary datacenter. The Raft log cannot serve this purpose, because it has no
-// ACL entries unless replication has run.
-const secondaryFile = "acl-secondary"
-
-func (g *Guard) markSecondary() error {
-	path := filepath.Join(g.Dir, secondaryFile)
-	if _, err := os.Stat(path); err == nil || g.Dir == "" {
-		return nil
-	}
-	if err := os.WriteFile(path, nil, 0o600); err != nil {
-		return err
-	}
-	if dir, err := os.Open(g.Dir); err == nil {
-		_ = dir.Sync() // not every system can sync a directory
-		return dir.Close()
-	}
-	return nil
-}
-
-func (g *Guard) wasSecondary() bool {
-	_, err := os.Stat(filepath.Join(g.Dir, secondaryFile))
-	return g.Dir != "" && !errors.Is(err, os.ErrNotExist)
-}
+// markSecondary records that this server has run in a secondary datacenter. The Raft log
+// cannot serve this purpose, because it has no ACL entries unless replication has run.
+func (g *Guard) markSecondary() error { return g.Dir.Write(datadir.ACLSecondary, nil) }
 
 // consumeResetFile removes a file from the data directory and reports whether it
 // contained index. Such a file lets an operator with access to the server override a
 // safeguard once.
-func (g *Guard) consumeResetFile(name string, index uint64) bool {
-	if g.Dir == "" {
-		return false
-	}
-	path := filepath.Join(g.Dir, name)
-	text, err := os.ReadFile(path)
+func (g *Guard) consumeResetFile(f datadir.File, index uint64) bool {
+	text, err := g.Dir.Read(f)
 	if err != nil {
 		return false
 	}
 	found, _ := strconv.ParseUint(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")), 10, 64)
-	g.Log.Warn("acl: found a reset file", "file", name, "index", found, "expected_index", index, "file_removed", os.Remove(path) == nil)
+	g.Log.Warn("acl: found a reset file", "file", f.String(), "index", found, "expected_index", index,
+		"file_removed", g.Dir.Remove(f) == nil)
 	return found == index
 }
 

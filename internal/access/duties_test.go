@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"praetor/internal/acl"
+	"praetor/internal/datadir"
 	"praetor/internal/state"
 )
 
 func TestPromotedSecondaryRequiresResetFile(t *testing.T) {
 	newGuard := func() *Guard {
-		return New(Config{Datacenter: "dc2", Primary: "dc1", Tokens: new(Tokens), Dir: t.TempDir(), Now: time.Now,
+		return New(Config{Datacenter: "dc2", Primary: "dc1", Tokens: new(Tokens), Dir: datadir.New(t.TempDir(), datadir.Options{}), Now: time.Now,
 			Store: &singleServer{state.NewMachine().View}, Log: slog.New(slog.DiscardHandler)})
 	}
 	replicated, _ := newSecondary(t)
@@ -34,7 +35,7 @@ func TestPromotedSecondaryRequiresResetFile(t *testing.T) {
 		if err := bootstrap("a"); !errors.Is(err, acl.ErrDenied) || !strings.Contains(err.Error(), "reset index: ") {
 			t.Errorf("%s: Bootstrap() = %v, want ErrDenied with a reset index", name, err)
 		}
-		writeResetFile(t, g, bootstrapResetFile, g.resetIndex(g.Store.View().ACL))
+		writeResetFile(t, g, datadir.BootstrapReset, g.resetIndex(g.Store.View().ACL))
 		if first, second := bootstrap("b"), bootstrap("c"); first != nil || second == nil {
 			t.Errorf("%s: Bootstrap() with the reset file = %v, then %v; want nil, then an error", name, first, second)
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"praetor/internal/acl"
+	"praetor/internal/datadir"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/metric"
 	"praetor/internal/lib/network"
@@ -39,7 +40,7 @@ type Config struct {
 	// SaveBootstrapToken, if not nil, makes this server bootstrap ACLs in a new cluster
 	// automatically. It is called with the secret of the bootstrap token.
 	SaveBootstrapToken func(secret string) error
-	Dir                string // the data directory, or ""
+	Dir                *datadir.Dir // nil if nothing is stored on disk
 	Now                func() time.Time
 	Network            network.Network // used to reach the issuers of bearer tokens
 	Rand               entropy.Source

@@ -12,6 +12,7 @@ import (
 
 	"praetor/internal/acl"
 	"praetor/internal/apitypes"
+	"praetor/internal/datadir"
 	"praetor/internal/lib/radix"
 )
 
@@ -103,19 +104,15 @@ var (
 	errPrimaryRebuilt     = errors.New("replication is paused, because the primary datacenter appears to have been rebuilt")
 )
 
-// replicationResetFile is a file in the leader's data directory. If it contains the
-// index of the local copy, replication may discard that copy.
-const replicationResetFile = "acl-replication-reset"
-
 // checkLoss returns an error if copying e would destroy what may be the last copy of
-// the tokens and policies.
+// the tokens and policies, unless the reset file contains the index of that copy.
 func (g *Guard) checkLoss(s *acl.State, e acl.Export) error {
 	loss := s.LossFromReplicating(e)
-	if loss.Unrelated && !g.consumeResetFile(replicationResetFile, s.Copy.Index) {
+	if loss.Unrelated && !g.consumeResetFile(datadir.ReplicationReset, s.Copy.Index) {
 		return fmt.Errorf("%w: it lacks %d of the %d tokens, policies and roles that were replicated from it. "+
 			"To keep them, run 'praetor snapshot save' in %s and 'praetor snapshot restore' in %s. "+
 			"To delete them, write %d into the file %s in the data directory of %s",
-			errPrimaryRebuilt, loss.Deleted, loss.Deleted+loss.Remaining, g.Datacenter, g.Primary, s.Copy.Index, replicationResetFile, g.Node)
+			errPrimaryRebuilt, loss.Deleted, loss.Deleted+loss.Remaining, g.Datacenter, g.Primary, s.Copy.Index, datadir.ReplicationReset, g.Node)
 	}
 	if loss.Deleted > loss.Remaining {
 		g.Log.Warn("acl: replication is deleting most tokens, policies and roles, because the primary datacenter does not have them",

@@ -8,12 +8,11 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"praetor/internal/acl"
+	"praetor/internal/datadir"
 	"praetor/internal/state"
 )
 
@@ -38,7 +37,7 @@ func newSecondary(t *testing.T) (g *Guard, rebuild func(secret string)) {
 	}
 	rebuild("old")
 	g = New(Config{
-		Datacenter: "dc2", Primary: "dc1", ReplicateTokens: true, Tokens: new(Tokens), Dir: t.TempDir(), Now: time.Now,
+		Datacenter: "dc2", Primary: "dc1", ReplicateTokens: true, Tokens: new(Tokens), Dir: datadir.New(t.TempDir(), datadir.Options{}), Now: time.Now,
 		Store: &singleServer{state.NewMachine().View}, IsLeader: func() bool { return true }, Log: slog.New(slog.DiscardHandler),
 		Send: func(*http.Request) (*http.Response, error) {
 			w := httptest.NewRecorder()
@@ -53,8 +52,8 @@ func newSecondary(t *testing.T) (g *Guard, rebuild func(secret string)) {
 	return g, rebuild
 }
 
-func writeResetFile(t *testing.T, g *Guard, name string, index uint64) {
-	if err := os.WriteFile(filepath.Join(g.Dir, name), fmt.Appendln(nil, index), 0o600); err != nil {
+func writeResetFile(t *testing.T, g *Guard, f datadir.File, index uint64) {
+	if err := g.Dir.Write(f, fmt.Appendln(nil, index)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -64,13 +63,13 @@ func TestReplicationFromRebuiltPrimaryRequiresReset(t *testing.T) {
 	rebuild("new")                // at the same index
 	g.replicator.compared = false // as it would be after the outage's errors
 	s := g.Store.View().ACL
-	writeResetFile(t, g, replicationResetFile, s.Copy.Index+1)
+	writeResetFile(t, g, datadir.ReplicationReset, s.Copy.Index+1)
 	for range 2 { // first with a wrong index, then without a file
 		if _, err := g.replicateOnce(t.Context()); !errors.Is(err, errPrimaryRebuilt) || g.Store.View().ACL != s {
 			t.Fatalf("replicateOnce() = %v, want errPrimaryRebuilt and an unchanged copy", err)
 		}
 	}
-	writeResetFile(t, g, replicationResetFile, s.Copy.Index)
+	writeResetFile(t, g, datadir.ReplicationReset, s.Copy.Index)
 	if _, err := g.replicateOnce(t.Context()); err != nil || g.Store.View().ACL.TokenBySecret("old", nil) != nil {
 		t.Errorf("replicateOnce() after the reset = %v, want nil and the old token deleted", err)
 	}
@@ -84,7 +83,7 @@ func TestPromotedSecondaryBootstrapsOnlyAfterReset(t *testing.T) {
 	if _, err := g.Bootstrap(t.Context(), token); !errors.Is(err, acl.ErrDenied) {
 		t.Fatalf("Bootstrap() = %v, want ErrDenied", err)
 	}
-	writeResetFile(t, g, bootstrapResetFile, g.Store.View().ACL.ResetIndex())
+	writeResetFile(t, g, datadir.BootstrapReset, g.Store.View().ACL.ResetIndex())
 	if _, err := g.Bootstrap(t.Context(), token); err != nil {
 		t.Errorf("Bootstrap() after the reset = %v, want nil", err)
 	}

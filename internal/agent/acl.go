@@ -3,21 +3,13 @@ package agent
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/http"
 	"os"
-	"path/filepath"
 	"time"
 
 	"praetor/internal/access"
 	"praetor/internal/acl"
-	"praetor/internal/agent/durable"
-)
-
-// Files in the data directory that only the agent's user may read.
-const (
-	fileTokens         = "acl-tokens.json"  // agent tokens that were set over HTTP
-	fileBootstrapToken = "management.token" // the bootstrap token's secret, with -secure
+	"praetor/internal/datadir"
 )
 
 // buildAccess creates the ACL guard if the agent may need to check tokens. An agent
@@ -30,7 +22,7 @@ func (a *Agent) buildAccess() error {
 	guardCfg := access.Config{
 		Node: a.cfg.Node.Name, Datacenter: a.cfg.Node.Datacenter, Primary: c.Primary,
 		AllowByDefault: c.DefaultPolicy == "allow", CachePolicy: acl.CachePolicy{TTL: c.TokenTTL, Down: acl.DownPolicy(c.DownPolicy)},
-		EnforceKeyList: c.KeyListPolicy, ReplicateTokens: c.ReplicateTokens, Tokens: a.tokens, Dir: a.data.file(), Now: time.Now, Log: a.log,
+		EnforceKeyList: c.KeyListPolicy, ReplicateTokens: c.ReplicateTokens, Tokens: a.tokens, Dir: a.data, Now: time.Now, Log: a.log,
 		Network: a.opts.Network, Rand: a.opts.Rand, ForceDeny: a.serversDeny,
 	}
 	if a.server == nil {
@@ -68,20 +60,16 @@ func (a *Agent) checkGossipKey() error {
 
 func (a *Agent) loadTokens() error {
 	a.tokens = &access.Tokens{Node: a.cfg.Node.Name}
-	if path := a.data.file(fileTokens); a.cfg.ACL.PersistTokens && path != "" {
-		a.tokens.Persist = func(b []byte) error { return durable.Replace(path, b) }
-		saved, err := os.ReadFile(path)
-		if err == nil {
-			err = a.tokens.Restore(saved)
-		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("read %s: %w; remove the file and set the agent's tokens again", path, err)
+	if a.cfg.ACL.PersistTokens && a.data != nil {
+		a.tokens.Persist = func(b []byte) error { return a.data.Write(datadir.Tokens, b) }
+		if _, err := a.data.Load(datadir.Tokens, a.tokens.Restore); err != nil {
+			return err
 		}
 	}
 	err := a.tokens.Configure(a.cfg.ACL.Tokens)
 	for purpose, secret := range a.cfg.ACL.Tokens {
 		if secret != "" && a.tokens.For(purpose).Secret != secret {
-			a.log.Warn("acl: a token set through the HTTP API overrides the configured token", "token", purpose, "file", a.data.file(fileTokens))
+			a.log.Warn("acl: a token set through the HTTP API overrides the configured token", "token", purpose, "file", a.data.Path(datadir.Tokens))
 		}
 	}
 	a.tokens.OnChange = func() { a.services.SyncNow() }
@@ -89,18 +77,18 @@ func (a *Agent) loadTokens() error {
 }
 
 func (a *Agent) saveBootstrapToken(secret string) error {
-	path := a.data.file(fileBootstrapToken)
-	if path == "" { // -dev has no data directory
+	data := a.data
+	if data == nil { // -dev has no data directory
 		dir, err := os.MkdirTemp("", "praetor-")
 		if err != nil {
 			return err
 		}
-		path = filepath.Join(dir, fileBootstrapToken)
+		data = datadir.New(dir, datadir.Options{})
 	}
-	if err := durable.Replace(path, []byte(secret+"\n")); err != nil {
+	if err := data.Write(datadir.BootstrapToken, []byte(secret+"\n")); err != nil {
 		return fmt.Errorf("save bootstrap token: %w", err)
 	}
-	a.log.Info("acl: saved the bootstrap token, which has all permissions; use it with CONSUL_HTTP_TOKEN_FILE", "file", path)
+	a.log.Info("acl: saved the bootstrap token, which has all permissions; use it with CONSUL_HTTP_TOKEN_FILE", "file", data.Path(datadir.BootstrapToken))
 	return nil
 }
 

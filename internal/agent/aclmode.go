@@ -4,14 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
 	"net/http"
-	"os"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
-	"praetor/internal/agent/durable"
+	"praetor/internal/datadir"
 	"praetor/internal/state"
 )
 
@@ -32,14 +32,10 @@ const tagACL = "acl"
 // nothing about the cluster's mode.
 const aclUnset = "unset"
 
-// fileACLInUse is the file in a server's data directory that records that the cluster
-// checks tokens.
-const fileACLInUse = "acl-in-use"
-
 // aclMode is what an agent knows about its cluster's access control.
 type aclMode struct {
 	startedEmpty bool        // the server started without a log
-	inUse        atomic.Bool // the value stored in fileACLInUse
+	inUse        atomic.Bool // the value stored in datadir.ACLInUse
 }
 
 // aclTag returns this agent's value of tagACL.
@@ -95,7 +91,7 @@ func (a *Agent) peersMayCheckTokens() bool {
 	return mode >= aclAllow || mode == aclUnknown && a.aclMode.startedEmpty
 }
 
-// loadACLInUse reads fileACLInUse. Older releases did not write that file, so it falls
+// loadACLInUse reads datadir.ACLInUse. Older releases did not write that file, so it falls
 // back to checking for the bootstrap token's file.
 func (a *Agent) loadACLInUse() error {
 	if a.data == nil || !a.cfg.Server.Enabled {
@@ -104,22 +100,19 @@ func (a *Agent) loadACLInUse() error {
 	if a.cfg.ACL.ExplicitlyDisabled {
 		return a.storeACLInUse(false)
 	}
-	text, err := os.ReadFile(a.data.file(fileACLInUse))
-	if errors.Is(err, os.ErrNotExist) {
-		_, err = os.Stat(a.data.file(fileBootstrapToken))
+	text, err := a.data.Read(datadir.ACLInUse)
+	if errors.Is(err, fs.ErrNotExist) {
+		_, err = a.data.Mode(datadir.BootstrapToken)
 	}
-	// The cluster checks tokens if either file exists, unless fileACLInUse says
+	// The cluster checks tokens if either file exists, unless datadir.ACLInUse says
 	// "false".
-	a.aclMode.inUse.Store(!errors.Is(err, os.ErrNotExist) && strings.TrimSpace(string(text)) != "false")
+	a.aclMode.inUse.Store(!errors.Is(err, fs.ErrNotExist) && strings.TrimSpace(string(text)) != "false")
 	return nil
 }
 
 func (a *Agent) storeACLInUse(inUse bool) error {
 	a.aclMode.inUse.Store(inUse)
-	if !a.data.writable() {
-		return nil
-	}
-	return durable.Replace(a.data.file(fileACLInUse), []byte(strconv.FormatBool(inUse)+"\n"))
+	return a.data.Write(datadir.ACLInUse, []byte(strconv.FormatBool(inUse)+"\n"))
 }
 
 // watchACLs records on disk that the cluster checks tokens, and logs an error once a

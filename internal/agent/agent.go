@@ -22,6 +22,7 @@ import (
 	"praetor/internal/agent/telemetry"
 	"praetor/internal/agent/transport"
 	"praetor/internal/agent/trust"
+	"praetor/internal/datadir"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/network"
 	"praetor/internal/lib/slowlock"
@@ -49,7 +50,7 @@ type Options struct {
 
 	Network network.Network // opens every socket and resolves every name
 	Rand    entropy.Source  // provides every random number, except inside crypto/tls
-	LogDisk LogDisk         // holds a server's Raft log
+	FS      datadir.FS      // holds the data directory
 }
 
 func (opts *Options) setDefaults() {
@@ -70,7 +71,7 @@ type Agent struct {
 	logStream   *telemetry.LogStream // streams the log to HTTP clients
 	hostMetrics telemetry.HostMetrics
 	nodeID      string
-	data        *dataDir      // nil if nothing is stored on disk
+	data        *datadir.Dir  // nil if nothing is stored on disk
 	gossipGuard *gossip.Guard // encrypts gossip
 	trust       *trust.Policy // authenticates and encrypts all other traffic
 	lan         *gossip.Pool
@@ -143,7 +144,8 @@ func Start(opts Options) (_ *Agent, err error) {
 		}
 	}()
 	if !a.cfg.Storage.InMemory {
-		if a.data, err = openDataDir(a.cfg.Storage.Dir, opts.LogDisk); err != nil {
+		a.data = datadir.New(a.cfg.Storage.Dir, datadir.Options{FS: opts.FS, Log: a.log})
+		if err = a.data.Create(); err != nil {
 			return nil, err
 		}
 	}
@@ -196,7 +198,7 @@ func (a *Agent) buildServices(ctx context.Context, c loop.Clock) (err error) {
 		},
 		Scripts: checks.Scripts, LocalScripts: checks.LocalScripts, TLS: a.trust.HealthCheckConfig,
 		Network: a.opts.Network, Rand: a.opts.Rand,
-		Dir: a.data.file(), Servers: a.cluster, Tokens: a.tokens, AgentToken: a.agentToken, Log: a.log,
+		Dir: a.data, Servers: a.cluster, Tokens: a.tokens, AgentToken: a.agentToken, Log: a.log,
 	}, a.cfg.Definitions.Services, a.cfg.Definitions.Checks)
 	return err
 }
@@ -353,7 +355,7 @@ func (a *Agent) closeFiles() {
 			a.log.Warn("log: cannot close the Raft log", "error", err)
 		}
 	}
-	a.data.close()
+	a.data.Close()
 }
 
 // ID returns the node's ID, a UUID.

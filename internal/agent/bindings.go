@@ -5,17 +5,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
-	"praetor/internal/agent/durable"
 	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/transport"
+	"praetor/internal/datadir"
 	"praetor/internal/lib/slowlock"
 	"praetor/internal/roster"
 	"praetor/internal/wan"
@@ -34,15 +32,13 @@ type binder struct {
 	hadPeers         bool          // the server had WAN peers before it restarted
 
 	mu       slowlock.Mutex // held while the directory is changed and stored
-	stored   []wan.Binding  // the contents of fileBindings
+	stored   []wan.Binding  // the contents of datadir.Bindings
 	hasFile  bool
 	storeErr error           // result of the last attempt to write the file
 	logged   map[string]bool // conflicts that were logged and are still unresolved
 }
 
-// fileBindings is the file in the data directory that stores a bindingsFile.
-const fileBindings = "datacenters.json"
-
+// bindingsFile is the contents of datadir.Bindings.
 type bindingsFile struct {
 	Format   int
 	Bindings []wan.Binding
@@ -63,22 +59,20 @@ const (
 	joinTimeout = 30 * time.Second
 )
 
-func (a *serverAgent) newBinder(leftWAN bool) (*binder, error) {
-	b := &binder{serverAgent: a, roundRequested: make(chan struct{}, 1), hadPeers: gossip.HasKnownMembers(a.data.file(fileWAN))}
-	if a.data != nil {
-		var f bindingsFile
-		text, err := os.ReadFile(a.data.file(fileBindings))
-		if err == nil {
-			if err = json.Unmarshal(text, &f); err == nil && f.Format != bindingsFormat {
-				err = fmt.Errorf("unknown format %d", f.Format)
-			}
+func (a *serverAgent) newBinder(leftWAN bool) (_ *binder, err error) {
+	b := &binder{serverAgent: a, roundRequested: make(chan struct{}, 1), hadPeers: gossip.HasKnownMembers(a.data, datadir.MembersWAN)}
+	var f bindingsFile
+	b.hasFile, err = a.data.Load(datadir.Bindings, func(text []byte) error {
+		if err := json.Unmarshal(text, &f); err != nil || f.Format == bindingsFormat {
+			return err
 		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("read datacenter bindings from %s: %w; restore the file, or remove it to fetch the bindings from the other servers", a.data.file(fileBindings), err)
-		}
-		b.stored, b.hasFile = f.Bindings, err == nil
-		b.ready.Store(b.hasFile)
+		return fmt.Errorf("unknown format %d", f.Format)
+	})
+	if err != nil {
+		return nil, err
 	}
+	b.stored = f.Bindings
+	b.ready.Store(b.hasFile)
 	a.datacenters.Change(func(d *wan.Directory) {
 		d.Load(b.stored)
 		d.Joining = !b.hasFile
@@ -182,7 +176,7 @@ func (b *binder) update(f func(*wan.Directory)) {
 	if b.data != nil && (!reflect.DeepEqual(bindings, b.stored) || b.storeErr != nil || !b.hasFile && !joining && b.targetsResponded.Load()) {
 		text, err := json.Marshal(bindingsFile{bindingsFormat, bindings})
 		if err == nil {
-			err = durable.Replace(b.data.file(fileBindings), text)
+			err = b.data.Write(datadir.Bindings, text)
 		}
 		if err != nil && b.storeErr == nil {
 			b.log.Warn("agent: cannot store the datacenter bindings", "error", err)

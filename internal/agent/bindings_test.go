@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/config"
+	"praetor/internal/datadir"
 	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/network/memnet"
@@ -274,7 +275,7 @@ func TestRestartedServerRemembersDatacenters(t *testing.T) {
 		m.must(m.do(1, "POST", "/v1/query", `{"Name": "q", "Service": {"Service": "db", "Failover": {"Datacenters": ["dc2"]}}}`))
 		m.kill(1)
 		m.kill(2)
-		m.must(os.Remove(filepath.Join(m.dirs[1], fileBindings)))
+		m.must(os.Remove(filepath.Join(m.dirs[1], datadir.Bindings.String())))
 		m.boot(1)
 		m.expectResponse(1, "GET", "/v1/catalog/datacenters", "500 ")
 		expectServfail(m)

@@ -8,27 +8,27 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/gossip"
+	"praetor/internal/datadir"
 )
 
 // prepare performs the startup steps that come before opening the ports: it loads the
 // agent's identity, keys, certificates and tokens. Start and Check both call it, so all
 // configuration validation belongs here or in package config.
 func (a *Agent) prepare() (err error) {
-	if a.nodeID, err = a.data.nodeID(a.cfg.Node.ID, a.cfg.Server.Enabled, a.opts.Rand); err != nil {
+	if a.nodeID, err = nodeID(a.data, a.cfg.Node.ID, a.cfg.Server.Enabled, a.opts.Rand); err != nil {
 		return err
 	}
-	if a.gossipGuard, err = gossip.NewGuard(a.encryptionConfig(a.cfg.Node.Datacenter, gossip.RingLAN), a.log); err != nil {
+	if a.gossipGuard, err = gossip.NewGuard(a.encryptionConfig(a.cfg.Node.Datacenter), a.log); err != nil {
 		return err
 	}
 	if a.trust, err = a.newTrust(); err != nil {
 		return err
 	}
-	if a.data != nil && a.cfg.Server.Enabled {
-		if err = a.data.rejectConsulLog(); err != nil {
+	if a.cfg.Server.Enabled {
+		if err = rejectConsulLog(a.data); err != nil {
 			return err
 		}
 	}
@@ -57,8 +57,10 @@ func Check(cfg *config.Config, log *slog.Logger) (err error) {
 	a := &Agent{cfg: cfg, log: log}
 	a.opts.setDefaults()
 	if dir := cfg.Storage.Dir; !cfg.Storage.InMemory && dir != config.UnknownDir {
-		switch a.data, err = inspectDataDir(dir); {
+		a.data = datadir.New(dir, datadir.Options{Log: log, ReadOnly: true})
+		switch err = a.data.CheckAccess(); {
 		case errors.Is(err, fs.ErrPermission): // the agent may run as another user
+			a.data = nil
 			log.Warn("agent: skipped checking the data directory because this user cannot access it; the agent must run as a user who can", "error", err)
 		case err != nil:
 			return fmt.Errorf("data directory: %w", err)
@@ -70,21 +72,7 @@ func Check(cfg *config.Config, log *slog.Logger) (err error) {
 		}
 	}
 	if err = a.prepare(); err == nil && cfg.Server.Enabled && cfg.Ports.SerfWAN > 0 {
-		_, err = a.gossipGuard.NewTwin(a.encryptionConfig(labelWAN, gossip.RingWAN), log)
+		_, err = a.gossipGuard.NewTwin(a.encryptionConfig(labelWAN), log)
 	}
 	return err
-}
-
-// inspectDataDir opens a data directory for reading. It need not exist.
-func inspectDataDir(path string) (*dataDir, error) {
-	if info, err := os.Stat(path); err == nil && !info.IsDir() {
-		return nil, &fs.PathError{Op: "mkdir", Path: path, Err: syscall.ENOTDIR}
-	}
-	f, err := os.Open(filepath.Join(path, "lock"))
-	if err == nil {
-		f.Close()
-	} else if !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	return &dataDir{path: path, readOnly: true}, nil
 }

@@ -23,7 +23,7 @@ func (a *clientAgent) serveRole(ctx context.Context, _ *listeners) {
 func (a *clientAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners) error {
 	a.servers = transport.NewServers(ctx, a.dialer(a.trust.HandshakeLAN), a.cfg.Node.Datacenter, a.cfg.Raft.LeaderWait, a.log)
 	a.cluster = a.servers
-	if err := a.servers.PersistCluster(a.data.file(transport.FileCluster)); err != nil {
+	if err := a.servers.PersistCluster(a.data); err != nil {
 		return err
 	}
 	g := a.gossipConfig()

@@ -90,7 +90,7 @@ func (a *serverAgent) storeCommitMarks(ctx context.Context) {
 		if m.Index <= stored.Index {
 			continue
 		}
-		if err := writeMark(a.data.log.Disk, m); err != nil {
+		if err := writeMark(a.data.LogDisk(), m); err != nil {
 			a.log.Debug("log: cannot store the commit index", "error", err)
 			continue
 		}

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"praetor/internal/datadir"
 	"praetor/internal/lib/entropy"
 )
 
@@ -12,17 +13,17 @@ import (
 // on a full disk.
 func TestUnchangedNodeIDIsNotRewritten(t *testing.T) {
 	const id = "11111111-2222-3333-4444-555555555555"
-	d := &dataDir{path: t.TempDir()}
-	if err := os.WriteFile(d.file("node-id"), []byte(id), 0o644); err != nil {
+	d := datadir.New(t.TempDir(), datadir.Options{})
+	if err := os.WriteFile(d.Path(datadir.NodeID), []byte(id), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.MkdirAll(filepath.Join(d.file("node-id.tmp"), "x"), 0o700); err != nil { // makes writes fail
+	if err := os.MkdirAll(filepath.Join(d.Path(datadir.NodeID)+".tmp", "x"), 0o700); err != nil { // makes writes fail
 		t.Fatal(err)
 	}
-	if got, err := d.nodeID(id, false, entropy.Source{}); got != id || err != nil {
+	if got, err := nodeID(d, id, false, entropy.Source{}); got != id || err != nil {
 		t.Errorf("nodeID() = %q, %v, want the stored ID", got, err)
 	}
-	if _, err := d.nodeID("9"+id[1:], false, entropy.Source{}); err == nil {
+	if _, err := nodeID(d, "9"+id[1:], false, entropy.Source{}); err == nil {
 		t.Error("nodeID accepted a new ID that it could not store")
 	}
 }

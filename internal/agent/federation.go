@@ -5,15 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"net/netip"
-	"os"
 	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"praetor/internal/agent/durable"
 	"praetor/internal/agent/trust"
+	"praetor/internal/datadir"
 	"praetor/internal/lib/slowlock"
 	"praetor/internal/roster"
 	"praetor/internal/wan"
@@ -41,9 +40,6 @@ type federation struct {
 	left       atomic.Bool    // this server has left the WAN pool
 }
 
-// fileGeneration is the file in the data directory that stores federation.generation.
-const fileGeneration = "wan.json"
-
 // How often the LAN and WAN pools are compared. A membership change triggers a
 // comparison after a short delay, which batches the frequent changes in a large
 // datacenter.
@@ -59,21 +55,15 @@ func hasLeftWAN(generation uint64) bool { return generation%2 == 1 }
 
 // readGeneration returns the generation that setGeneration stored, or 0.
 func (a *serverAgent) readGeneration() (generation uint64) {
-	if b, err := os.ReadFile(a.data.file(fileGeneration)); err == nil {
-		if err = json.Unmarshal(b, &generation); err != nil {
-			a.log.Warn("agent: cannot read the WAN membership file; assuming that this datacenter has not left the WAN pool", "file", a.data.file(fileGeneration), "error", err)
-		}
-	}
+	a.data.Load(datadir.WANGeneration, func(b []byte) error { return json.Unmarshal(b, &generation) })
 	return generation
 }
 
 // setGeneration persists generation and gossips it to the other servers.
 func (f *federation) setGeneration(ctx context.Context, generation uint64) {
 	f.generation = generation
-	if f.data != nil {
-		if err := durable.Replace(f.data.file(fileGeneration), strconv.AppendUint(nil, generation, 10)); err != nil {
-			f.log.Warn("agent: cannot record whether this datacenter has left the WAN pool", "error", err)
-		}
+	if err := f.data.Write(datadir.WANGeneration, strconv.AppendUint(nil, generation, 10)); err != nil {
+		f.log.Warn("agent: cannot record whether this datacenter has left the WAN pool", "error", err)
 	}
 	f.driver.Post(ctx, func(now time.Duration) { f.driver.core.SetTags(now, f.neighborTags(generation)) })
 }

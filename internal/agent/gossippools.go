@@ -10,20 +10,15 @@ import (
 
 	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/loop"
+	"praetor/internal/datadir"
 	"praetor/internal/driver/join"
 	"praetor/swim"
 )
 
-// The files in the data directory that store the members of each pool.
-const (
-	fileLAN = "gossip.json"
-	fileWAN = "gossip-wan.json"
-)
-
 // joinConfig returns the settings for discovering and joining a pool's members.
-func (a *Agent) joinConfig(file string, port int, targets []string) gossip.Join {
+func (a *Agent) joinConfig(file datadir.File, port int, targets []string) gossip.Join {
 	return gossip.Join{
-		Targets: targets, Port: port, File: a.data.file(file), RequiredPeers: join.RequiredJoins(a.cfg.Server.Enabled),
+		Targets: targets, Port: port, Dir: a.data, File: file, RequiredPeers: join.RequiredJoins(a.cfg.Server.Enabled),
 		MaxInterval: a.cfg.Join.Interval, MaxAttempts: a.cfg.Join.MaxAttempts, Rejoin: a.cfg.Join.Rejoin, Rand: a.opts.Rand,
 	}
 }
@@ -31,7 +26,7 @@ func (a *Agent) joinConfig(file string, port int, targets []string) gossip.Join 
 // newLAN creates the agent's LAN gossip pool.
 func (a *Agent) newLAN(c loop.Clock, core *swim.Pool, port *gossip.Port) *gossip.Pool {
 	events := gossip.Events{OnChange: a.onMembersChanged, OnReturn: a.onRejoined, OnUserEvent: a.onUserEvent}
-	return gossip.NewPool(c, core, port, a.joinConfig(fileLAN, a.cfg.Ports.SerfLAN, a.cfg.Join.LAN), events, a.log)
+	return gossip.NewPool(c, core, port, a.joinConfig(datadir.MembersLAN, a.cfg.Ports.SerfLAN, a.cfg.Join.LAN), events, a.log)
 }
 
 // buildWAN creates the server's WAN gossip pool, unless the WAN port is disabled.
@@ -47,7 +42,7 @@ func (a *serverAgent) buildWAN(c loop.Clock, port *gossip.Port) error {
 	if hasLeftWAN(generation) {
 		a.log.Info("agent: this datacenter has left the WAN pool; run 'praetor join -wan ADDRESS' to rejoin", "pool", "wan")
 	}
-	joinCfg := a.joinConfig(fileWAN, a.cfg.Ports.SerfWAN, a.cfg.Join.WAN)
+	joinCfg := a.joinConfig(datadir.MembersWAN, a.cfg.Ports.SerfWAN, a.cfg.Join.WAN)
 	joinCfg.MaxInterval = a.cfg.Join.IntervalWAN
 	joinCfg.MaxAttempts = 0 // a datacenter works without the others
 	f := &federation{serverAgent: a, changed: make(chan struct{}, 1), generation: generation}
@@ -141,14 +136,16 @@ func cidrFilter(settingName string, networks []netip.Prefix) func(joining, membe
 }
 
 // encryptionConfig returns the encryption settings for the pool with the given label.
-// The pool's keys are stored in the given file in the data directory.
-func (a *Agent) encryptionConfig(label, file string) gossip.Encryption {
+func (a *Agent) encryptionConfig(label string) gossip.Encryption {
 	e := gossip.Encryption{
-		Label: label, Key: a.cfg.Encrypt.Key, File: a.data.file(file), HistoryFile: a.data.file(file + gossip.HistorySuffix), Rand: a.opts.Rand,
-		SendPlaintext: !a.cfg.Encrypt.VerifyOutgoing, AcceptPlaintext: !a.cfg.Encrypt.VerifyIncoming, ReadOnly: !a.data.writable(),
+		Label: label, Key: a.cfg.Encrypt.Key, Dir: a.data, File: datadir.KeyringLAN, HistoryFile: datadir.RemovedKeysLAN, Rand: a.opts.Rand,
+		SendPlaintext: !a.cfg.Encrypt.VerifyOutgoing, AcceptPlaintext: !a.cfg.Encrypt.VerifyIncoming,
+	}
+	if label == labelWAN {
+		e.File, e.HistoryFile = datadir.KeyringWAN, datadir.RemovedKeysWAN
 	}
 	if a.cfg.Encrypt.NoKeyringFile {
-		e.File = ""
+		e.File = datadir.File{}
 	}
 	return e
 }
@@ -197,7 +194,7 @@ func (a *Agent) onRejoined() {
 // hasJoinTargets reports whether the agent has any configured or remembered LAN members
 // to join.
 func (a *Agent) hasJoinTargets() bool {
-	return len(a.cfg.Join.LAN) > 0 || gossip.HasKnownMembers(a.data.file(fileLAN))
+	return len(a.cfg.Join.LAN) > 0 || gossip.HasKnownMembers(a.data, datadir.MembersLAN)
 }
 
 // allowBootstrap lets a server that is configured to bootstrap a new cluster go ahead.

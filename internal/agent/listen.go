@@ -59,7 +59,7 @@ func (ls *listeners) open(a *Agent) (err error) {
 		return listenError("gossip", addr, "-serf-lan-port", err)
 	}
 	if a.cfg.Server.Enabled && a.cfg.Ports.SerfWAN > 0 {
-		guard, err := a.gossipGuard.NewTwin(a.encryptionConfig(labelWAN, gossip.RingWAN), a.log)
+		guard, err := a.gossipGuard.NewTwin(a.encryptionConfig(labelWAN), a.log)
 		if err != nil {
 			return err
 		}

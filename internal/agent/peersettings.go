@@ -3,16 +3,12 @@ package agent
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
 
-	"praetor/internal/agent/durable"
 	"praetor/internal/agent/trust"
+	"praetor/internal/datadir"
 	"praetor/internal/roster"
 	"praetor/raft"
 	"praetor/swim"
@@ -39,9 +35,6 @@ const (
 
 var strictnessByTag = map[string]aclStrictness{"off": aclOff, "": aclUnknown, "allow": aclAllow, "deny": aclDeny}
 
-// filePeerSettings is the file in the data directory that stores the securitySettings.
-const filePeerSettings = "server-settings.json"
-
 // peerSettings holds the current securitySettings and the copy on disk.
 type peerSettings struct {
 	current atomic.Value
@@ -56,12 +49,9 @@ func (p *peerSettings) get() securitySettings {
 
 func (a *Agent) readPeerSettings() error {
 	a.peerSecurity.changed = make(chan struct{}, 1)
-	text, err := os.ReadFile(a.data.file(filePeerSettings))
-	if err == nil {
-		err = json.Unmarshal(text, &a.peerSecurity.stored)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read the servers' security settings from %s: %w; remove the file to let the agent learn them again", a.data.file(filePeerSettings), err)
+	parse := func(b []byte) error { return json.Unmarshal(b, &a.peerSecurity.stored) }
+	if _, err := a.data.Load(datadir.PeerSettings, parse); err != nil {
+		return err
 	}
 	a.applyPeerSettings(a.peerSecurity.stored)
 	return nil
@@ -123,7 +113,7 @@ func (a *Agent) storePeerSettings(ctx context.Context) {
 		}
 		if s := a.peerSecurity.get(); s != a.peerSecurity.stored {
 			text, _ := json.Marshal(s) // cannot fail for a number and a string
-			if err := durable.Replace(a.data.file(filePeerSettings), text); err != nil {
+			if err := a.data.Write(datadir.PeerSettings, text); err != nil {
 				a.log.Warn("agent: cannot store the servers' security settings", "error", err)
 				continue
 			}

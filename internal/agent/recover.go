@@ -7,15 +7,13 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"praetor/api/archive"
-	"praetor/internal/agent/durable"
 	"praetor/internal/agent/telemetry"
+	"praetor/internal/datadir"
 	"praetor/internal/diagnosis"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/shell"
@@ -33,21 +31,19 @@ type Recovery struct {
 	Members raft.Configuration // the servers of the cluster, according to the log
 	Last    raft.Position      // position of the last log entry
 
-	data     *dataDir
+	data     *datadir.Dir
 	stored   raft.Stored
 	snapshot *wal.SnapshotReader // nil if the log has none
 }
 
-// OpenRecovery reads the log in a data directory, which may be read-only.
-func OpenRecovery(path string, log LogDisk) (_ *Recovery, err error) {
-	d := &dataDir{path: path, log: log}
-	if !d.hasLog() {
-		return nil, cmp.Or(d.rejectConsulLog(), fmt.Errorf("%s is not a server's data directory: it contains no log", path))
+// OpenRecovery reads the log in a data directory, which may be read-only. If fsys is nil,
+// it uses the operating system's file system.
+func OpenRecovery(path string, fsys datadir.FS) (_ *Recovery, err error) {
+	r := &Recovery{data: datadir.New(path, datadir.Options{FS: fsys})}
+	if !r.data.HasLog() {
+		return nil, cmp.Or(rejectConsulLog(r.data), fmt.Errorf("%s is not a server's data directory: it contains no log", path))
 	}
-	r := &Recovery{data: d}
-	if locked, err := lockDataDir(path, log, os.O_RDONLY); err == nil {
-		r.data = locked
-	} else if !errors.Is(err, fs.ErrNotExist) { // a copy may lack the lock file
+	if err := r.data.Lock(); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -55,15 +51,12 @@ func OpenRecovery(path string, log LogDisk) (_ *Recovery, err error) {
 			r.Close()
 		}
 	}()
-	id, err := r.data.nodeID("", true, entropy.Source{}) // never generates an ID, because the directory has a log
-	if err = cmp.Or(err, r.data.openLogDisk()); err != nil {
+	id, err := nodeID(r.data, "", true, entropy.Source{}) // never generates an ID, because the directory has a log
+	if err != nil {
 		return nil, err
 	}
-	if r.data.raft != nil {
-		r.data.raft.ReadOnly()
-	}
-	if r.stored, r.snapshot, err = wal.Inspect(r.data.log.Disk); err != nil {
-		return nil, fmt.Errorf("read the log in %s: %w", r.data.file("raft"), err)
+	if r.stored, r.snapshot, err = r.data.InspectLog(); err != nil {
+		return nil, err
 	}
 	r.ID, r.Last = raft.NodeID(id), raft.Position{Index: r.stored.Snapshot.Index, Term: r.stored.Snapshot.Term}
 	if n := len(r.stored.Entries); n > 0 {
@@ -79,11 +72,10 @@ func OpenRecovery(path string, log LogDisk) (_ *Recovery, err error) {
 func (r *Recovery) MakeSoleVoter() error {
 	self, _ := r.Members.Peer(r.ID) // the log may not list this server; its address is not needed
 	b, err := json.Marshal([]peersFileEntry{{ID: string(r.ID), Address: self.Addr}})
-	path := r.data.file("raft", filePeers)
-	if err = cmp.Or(err, os.MkdirAll(filepath.Dir(path), 0o700), durable.Replace(path, b)); err != nil {
+	if err != nil {
 		return err
 	}
-	return os.Chmod(path, 0o644) // the agent may run as another user
+	return r.data.Write(datadir.Peers, b)
 }
 
 // Save writes everything in the log as a backup that 'snapshot restore' accepts. It
@@ -108,22 +100,21 @@ func (r *Recovery) Close() {
 	if r.snapshot != nil {
 		r.snapshot.Close()
 	}
-	r.data.close()
+	r.data.Close()
 }
-
-// filePeers is the file in the log's directory that lists the surviving servers after a
-// loss of quorum. Its name and format match Consul's.
-const filePeers = "peers.json"
 
 // readPeersFile returns the recovery that the operator has requested, or nil.
 func (a *serverAgent) readPeersFile(s raft.Stored) (*server.Recovery, error) {
-	path := a.data.file("raft", filePeers)
-	b, err := textfile.Read(path)
+	path := a.data.Path(datadir.Peers)
+	b, err := a.data.Read(datadir.Peers)
 	if errors.Is(err, fs.ErrNotExist) {
-		if _, err := os.Stat(a.data.file(filePeers)); err == nil {
-			a.log.Warn("agent: " + a.data.file(filePeers) + " has no effect; to recover the cluster, move it to " + path)
+		if a.data.Has(datadir.MisplacedPeers) {
+			a.log.Warn("agent: " + a.data.Path(datadir.MisplacedPeers) + " has no effect; to recover the cluster, move it to " + path)
 		}
 		return nil, nil
+	}
+	if err == nil {
+		b, err = textfile.ToUTF8(b)
 	}
 	old, configErr := raft.StoredConfiguration(s)
 	if err == nil && errors.Is(configErr, raft.ErrNoConfiguration) { // a new server to which the file was copied
@@ -145,31 +136,27 @@ func (a *serverAgent) readPeersFile(s raft.Stored) (*server.Recovery, error) {
 // renamePeersFile adds the suffix .applied or .ignored to peers.json, so that the next
 // start does not repeat the recovery.
 func (a *serverAgent) renamePeersFile(outcome server.RecoveryOutcome) {
-	path, suffix := a.data.file("raft", filePeers), ".applied"
+	to := datadir.PeersApplied
 	if outcome == server.RecoveryIgnored {
-		suffix = ".ignored"
+		to = datadir.PeersIgnored
 	}
-	if err := errors.Join(os.Rename(path, path+suffix), durable.SyncDir(filepath.Dir(path))); err != nil {
-		a.log.Error("agent: remove "+path+", or the next start will attempt another recovery", "error", err)
+	if err := a.data.Rename(datadir.Peers, to); err != nil {
+		a.log.Error("agent: remove "+a.data.Path(datadir.Peers)+", or the next start will attempt another recovery", "error", err)
 	}
 	if a.datacenters != nil && a.datacenters.binder != nil {
 		a.datacenters.binder.requestRound() // announces the new epoch to other datacenters
 	}
 }
 
-// fileDiverged is the file in the log's directory that records why the server stopped
-// with raft.ErrDiverged. While it exists, the server starts only to perform a recovery.
-const fileDiverged = "diverged.txt"
-
-// recordDivergence writes fileDiverged if err is raft.ErrDiverged, which prevents the
-// server from restarting. It returns err with instructions for the operator added. It
-// is called on the driver's event loop.
+// recordDivergence writes datadir.Diverged if err is raft.ErrDiverged. While that file
+// exists, the server starts only to perform a recovery. It returns err with instructions
+// for the operator added. It is called on the driver's event loop.
 func (a *serverAgent) recordDivergence(err error) error {
 	if !errors.Is(err, raft.ErrDiverged) || a.data == nil {
 		return err
 	}
 	reason := telemetry.WithNames(err.Error(), a.memberName)
-	if err := errors.Join(os.MkdirAll(a.data.file("raft"), 0o700), durable.Replace(a.data.file("raft", fileDiverged), []byte(reason+"\n"))); err != nil {
+	if err := a.data.Write(datadir.Diverged, []byte(reason+"\n")); err != nil {
 		a.log.Error("agent: cannot record that this server has diverged and must not restart", "error", err)
 	}
 	return a.divergenceError(reason)
@@ -178,15 +165,14 @@ func (a *serverAgent) recordDivergence(err error) error {
 // checkDivergence returns the divergence error that previously stopped the server,
 // unless the operator has requested a recovery.
 func (a *serverAgent) checkDivergence(recovering bool) error {
-	path := a.data.file("raft", fileDiverged)
-	reason, err := os.ReadFile(path)
+	reason, err := a.data.Read(datadir.Diverged)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
 		return err
 	case recovering:
-		return os.Remove(path)
+		return a.data.Remove(datadir.Diverged)
 	}
 	return a.divergenceError(strings.TrimSpace(string(reason)))
 }
@@ -196,7 +182,7 @@ func (a *Agent) divergenceError(reason string) error {
 This server has stopped, and its log is preserved. To save its data, run
     praetor operator raft recover -data-dir=%s -save=%s
 Then, to rejoin the cluster, remove the directory %s and start the server again.
-To keep this server's history instead, read %s`, reason, shell.Quote(a.data.file()), shell.Quote(a.cfg.Node.Name+"-diverged.snap"), a.data.file("raft"), diagnosis.RecoveryDocs)
+To keep this server's history instead, read %s`, reason, shell.Quote(a.data.Path(datadir.Root)), shell.Quote(a.cfg.Node.Name+"-diverged.snap"), a.data.Path(datadir.Raft), diagnosis.RecoveryDocs)
 }
 
 // peersFileEntry is an element of peers.json.

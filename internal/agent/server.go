@@ -16,6 +16,7 @@ import (
 	"praetor/internal/agent/loop"
 	"praetor/internal/agent/telemetry"
 	"praetor/internal/agent/transport"
+	"praetor/internal/datadir"
 	"praetor/internal/driver/join"
 	"praetor/internal/server"
 	"praetor/internal/state"
@@ -69,7 +70,7 @@ func (a *serverAgent) buildServer(ctx context.Context, c loop.Clock, ls *listene
 			d.Post(ctx, func(now time.Duration) { d.core.PeerLost(now, id) })
 		})
 	if a.wal != nil {
-		d.disk = newDisk(a.wal, diskSpace{a.log, func() (uint64, bool) { return telemetry.FreeSpace(a.data.file("raft")) }}, d.metrics,
+		d.disk = newDisk(a.wal, diskSpace{a.log, func() (uint64, bool) { return telemetry.FreeSpace(a.data.Path(datadir.Raft)) }}, d.metrics,
 			d, func(err error) {
 				a.fail(fmt.Errorf("cannot write the Raft log, so this server can no longer guarantee durability: %w", err))
 			})
@@ -117,7 +118,7 @@ func (a *serverAgent) newServer(now time.Duration) (*server.Server, error) {
 	cfg := a.serverConfig()
 	if !a.cfg.Storage.InMemory {
 		var err error
-		if a.wal, stored, err = a.data.openLog(); err != nil {
+		if a.wal, stored, err = a.data.OpenLog(); err != nil {
 			return nil, err
 		}
 		for _, r := range a.wal.Repairs() {
@@ -132,7 +133,7 @@ func (a *serverAgent) newServer(now time.Duration) (*server.Server, error) {
 		if err = a.checkDivergence(cfg.Recovery != nil); err != nil {
 			return nil, err
 		}
-		cfg.CommitMark = readMark(a.data.log.Disk)
+		cfg.CommitMark = readMark(a.data.LogDisk())
 	}
 	a.aclMode.startedEmpty = stored.Hard.Cluster == 0
 	return server.New(now, cfg, stored, snapshot)

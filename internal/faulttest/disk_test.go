@@ -2,58 +2,27 @@ package faulttest
 
 import (
 	"errors"
-	"math/rand/v2"
-	"sync"
+	"io"
+	"io/fs"
+	"path/filepath"
 	"time"
 
 	"praetor/raft/wal"
-	"praetor/sim/disk"
 )
 
-// drive holds a server's Raft log. It wraps the simulator's disk with a lock, for
-// concurrent use, and with a delay for each sync.
-type drive struct {
-	mu        sync.Mutex
-	disk      *disk.Disk
-	mounted   *mount        // the process that may use the disk, or nil
-	syncDelay time.Duration // how long each sync takes
+// A mount is one process's access to a drive. It implements datadir.FS.
+type mount struct {
+	*drive
+	root string // the path at which the drive appears
 }
 
-const normalSyncDelay = 500 * time.Microsecond
-
-func newDrive() *drive { return &drive{disk: disk.New(), syncDelay: normalSyncDelay} }
-
-// mount returns the disk for a new process. Earlier processes lose access to it.
-func (d *drive) mount() wal.Disk {
+// mount returns the file system for a new process. Earlier processes lose their access.
+func (d *drive) mount(root string) *mount {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.mounted = &mount{d}
+	d.mounted = &mount{d, root}
 	return d.mounted
 }
-
-// unmount revokes the current process's access. If rng is not nil, it also simulates a
-// power failure, and rng determines how much unsynced data survives.
-func (d *drive) unmount(rng *rand.Rand) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.mounted = nil
-	if rng != nil {
-		d.disk.Crash(rng)
-	}
-}
-
-// degrade sets the duration of syncs, and whether they fail.
-func (d *drive) degrade(delay time.Duration, failing bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.syncDelay, d.disk.Fault = delay, nil
-	if failing {
-		d.disk.Fault = func(disk.Op) disk.Fault { return disk.Fault{Kind: disk.FailedSync} }
-	}
-}
-
-// mount is one process's access to a drive. It implements wal.Disk.
-type mount struct{ *drive }
 
 var errUnmounted = errors.New("the process has crashed")
 
@@ -63,6 +32,10 @@ func withMount[T any](m *mount, op func() (T, error)) (v T, err error) {
 	if m.mounted != m {
 		return v, errUnmounted
 	}
+	for _, dir := range m.dirs {
+		dir.Fault = m.fault
+		defer func() { dir.Fault = nil }()
+	}
 	return op()
 }
 
@@ -71,33 +44,90 @@ func (m *mount) do(op func() error) error {
 	return err
 }
 
-// sync sleeps before calling op, so that a crash can occur between a write and its
+func (m *mount) name(p string) string { return filepath.ToSlash(must(filepath.Rel(m.root, p))) }
+
+func (m *mount) Mode(p string) (fs.FileMode, error) {
+	return withMount(m, func() (fs.FileMode, error) {
+		if m.dirs[m.name(p)] != nil {
+			return fs.ModeDir | 0o700, nil
+		}
+		_, err := m.parent(m.name(p)).Open(filepath.Base(p))
+		return 0o600, err
+	})
+}
+
+func (m *mount) List(p string) ([]string, error) {
+	return withMount(m, func() ([]string, error) {
+		if dir := m.dirs[m.name(p)]; dir != nil {
+			return dir.List()
+		}
+		return nil, &fs.PathError{Op: "open", Path: p, Err: fs.ErrNotExist}
+	})
+}
+
+func (m *mount) ReadFile(p string) ([]byte, error) {
+	return withMount(m, func() ([]byte, error) { return m.read(m.name(p)) })
+}
+
+func (m *mount) WriteFile(p string, b []byte, _ fs.FileMode) error {
+	return m.do(func() error { return m.write(m.name(p), b) })
+}
+
+func (m *mount) Mkdir(p string) error { return m.do(func() error { return m.mkdir(m.name(p)) }) }
+
+// Sync takes no time. Agents write small files while they hold a sync.Mutex, and virtual
+// time cannot advance while another goroutine waits for one.
+func (m *mount) Sync(p string) error { return m.do(func() error { return m.sync(m.name(p)) }) }
+
+func (m *mount) Rename(from, to string) error {
+	return m.do(func() error { return m.parent(m.name(from)).Rename(filepath.Base(from), filepath.Base(to)) })
+}
+
+func (m *mount) Remove(p string) error {
+	return m.do(func() error { return m.parent(m.name(p)).Remove(filepath.Base(p)) })
+}
+
+// Lock needs no lock, because only one process has access to the drive.
+func (m *mount) Lock(string, int) (io.Closer, error) { return io.NopCloser(nil), nil }
+
+func (m *mount) OpenLog(p string, _ bool) (wal.Disk, wal.Options, error) {
+	d, err := withMount(m, func() (wal.Disk, error) { return logDisk{m, m.dirs[m.name(p)]}, nil })
+	return d, wal.Options{SegmentSize: 32 << 10}, err
+}
+
+// slowSync sleeps before calling op, so that a crash can occur between a write and its
 // sync.
-func (m *mount) sync(op func() error) error {
+func (m *mount) slowSync(op func() error) error {
 	delay, _ := withMount(m, func() (time.Duration, error) { return m.syncDelay, nil })
 	sleep(delay)
 	return m.do(op)
 }
 
-func (m *mount) open(op func(string) (wal.File, error), name string) (wal.File, error) {
-	f, err := withMount(m, func() (wal.File, error) { return op(name) })
+// logDisk implements wal.Disk.
+type logDisk struct {
+	m *mount
+	d wal.Disk
+}
+
+func (l logDisk) open(op func(string) (wal.File, error), name string) (wal.File, error) {
+	f, err := withMount(l.m, func() (wal.File, error) { return op(name) })
 	if err != nil {
 		return nil, err
 	}
-	return file{m, f}, nil
+	return file{l.m, f}, nil
 }
 
-func (m *mount) Create(name string) (wal.File, error) { return m.open(m.disk.Create, name) }
-func (m *mount) Open(name string) (wal.File, error)   { return m.open(m.disk.Open, name) }
-func (m *mount) List() ([]string, error)              { return withMount(m, m.disk.List) }
-func (m *mount) SyncDir() error                       { return m.sync(m.disk.SyncDir) }
+func (l logDisk) Create(name string) (wal.File, error) { return l.open(l.d.Create, name) }
+func (l logDisk) Open(name string) (wal.File, error)   { return l.open(l.d.Open, name) }
+func (l logDisk) List() ([]string, error)              { return withMount(l.m, l.d.List) }
+func (l logDisk) SyncDir() error                       { return l.m.slowSync(l.d.SyncDir) }
 
-func (m *mount) Rename(from, to string) error {
-	return m.do(func() error { return m.disk.Rename(from, to) })
+func (l logDisk) Rename(from, to string) error {
+	return l.m.do(func() error { return l.d.Rename(from, to) })
 }
 
-func (m *mount) Remove(name string) error {
-	return m.do(func() error { return m.disk.Remove(name) })
+func (l logDisk) Remove(name string) error {
+	return l.m.do(func() error { return l.d.Remove(name) })
 }
 
 // file implements wal.File.
@@ -107,7 +137,7 @@ type file struct {
 }
 
 func (f file) Size() (int64, error) { return withMount(f.m, f.f.Size) }
-func (f file) Sync() error          { return f.m.sync(f.f.Sync) }
+func (f file) Sync() error          { return f.m.slowSync(f.f.Sync) }
 func (f file) Close() error         { return f.m.do(f.f.Close) }
 
 func (f file) Preallocate(size int64) error {

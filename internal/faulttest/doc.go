@@ -8,7 +8,7 @@
 //	go test ./internal/faulttest -from 17 -seeds 1 -logs        # with the agents' logs
 //
 // The agents run in virtual time inside a testing/synctest bubble. They communicate
-// over a memnet network and store their Raft logs on the simulator's disk. Simulated
+// over a memnet network and keep their data directories on simulated disks. Simulated
 // users reach them only through HTTP and DNS.
 //
 // # Structure of a run

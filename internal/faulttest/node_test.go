@@ -16,9 +16,9 @@ import (
 
 	"praetor/internal/agent"
 	"praetor/internal/agent/config"
+	"praetor/internal/datadir"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/network/memnet"
-	"praetor/raft/wal"
 )
 
 // A node is a machine that runs an agent. Only the operator's goroutine modifies it.
@@ -30,7 +30,7 @@ type node struct {
 	server bool
 
 	config object       // the contents of its configuration file
-	drive  *drive       // holds the Raft log; all other files are real
+	drive  *drive       // holds the data directory; all other files are real
 	log    *slog.Logger // if not nil, replaces the run's logger at the next start
 
 	process    atomic.Pointer[process] // nil while the agent is down
@@ -80,9 +80,8 @@ func (n *node) loadConfig() (*config.Config, []string, error) {
 	return config.Load([]string{"-config-file=" + n.path("agent.json")}, env)
 }
 
-func (n *node) logDisk() agent.LogDisk {
-	return agent.LogDisk{Disk: n.drive.mount(), Options: wal.Options{SegmentSize: 32 << 10}}
-}
+// mount gives a new process access to the node's drive.
+func (n *node) mount() datadir.FS { return n.drive.mount(n.path()) }
 
 // start starts the agent unless it is running.
 func (n *node) start() {
@@ -95,7 +94,7 @@ func (n *node) start() {
 	p := &process{host: n.net.Boot(n.addr), http: n.userTransport(), done: make(chan struct{})}
 	p.agent, err = agent.Start(agent.Options{
 		Config: cfg, Version: "test", Log: cmp.Or(n.log, n.logger(n.name)), Reload: n.loadConfig,
-		Network: p.host, LogDisk: n.logDisk(), Rand: entropy.Seeded(fmt.Sprint(n.seed, n.addr, n.startCount.Add(1))),
+		Network: p.host, FS: n.mount(), Rand: entropy.Seeded(fmt.Sprint(n.seed, n.addr, n.startCount.Add(1))),
 	})
 	if err != nil {
 		p.host.Kill()
@@ -176,10 +175,9 @@ func (n *node) powerOff(rng *rand.Rand) {
 	})
 }
 
-// wipe erases the disks of a stopped node and resets its configuration.
+// wipe erases the drive of a stopped node and resets its configuration.
 func (n *node) wipe() {
 	n.wipeCount.Add(1)
-	panicOnError(os.RemoveAll(n.path("data")))
 	n.drive = newDrive()
 	n.configure()
 }

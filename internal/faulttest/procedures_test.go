@@ -3,7 +3,6 @@ package faulttest
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -32,7 +31,7 @@ func (in *incident) pickExpendable() *node {
 }
 
 func (n *node) nodeID() string {
-	return strings.TrimSpace(string(must(os.ReadFile(n.path("data", "node-id")))))
+	return strings.TrimSpace(string(must(n.readData("node-id"))))
 }
 
 func replaceDisk(in *incident) {
@@ -187,7 +186,7 @@ func (in *incident) loseQuorum() []*node {
 // recoverAsSoleVoter runs the equivalent of 'praetor operator raft recover' on n.
 func (in *incident) recoverAsSoleVoter(n *node) {
 	in.logAction("  run 'operator raft recover' on %s", n)
-	r, err := agent.OpenRecovery(n.path("data"), n.logDisk())
+	r, err := agent.OpenRecovery(n.path("data"), n.mount())
 	if err == nil {
 		defer r.Close()
 		err = r.MakeSoleVoter()
@@ -203,7 +202,7 @@ func (in *incident) writePeersFile(n *node, peers []*node) {
 	for _, p := range peers {
 		list = append(list, object{"id": p.nodeID(), "address": p.addr.String() + ":8300"})
 	}
-	n.writeFile(must(json.Marshal(list)), "data", "raft", "peers.json")
+	n.writeData("raft/peers.json", must(json.Marshal(list)))
 }
 
 // awaitLeader waits until the datacenter accepts writes through n.

@@ -21,7 +21,7 @@ func promoteUnreplicated(in *incident) {
 		in.sleep(10 * time.Second)
 		anonymous := in.viaAgent(n).withToken("").asserting(authorized)
 		anonymous.send("PUT", "acl/bootstrap", nil).wantStatus(403)
-		n.writeFile([]byte("1\n"), "data", "acl-bootstrap-reset")
+		n.writeData("acl-bootstrap-reset", []byte("1\n"))
 		anonymous.send("PUT", "acl/bootstrap", nil).wantOK()
 		anonymous.send("PUT", "acl/bootstrap", nil).wantStatus(403)
 	})

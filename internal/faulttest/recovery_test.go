@@ -3,7 +3,6 @@ package faulttest
 import (
 	"bytes"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -73,7 +72,7 @@ func (in *incident) applyNeedlessRepair(repair func(*node)) {
 func (in *incident) expectFile(n *node, name string) {
 	u := in.asserting(documented)
 	u.within(time.Second, func() {
-		if _, err := os.Stat(n.path("data", "raft", name)); err != nil {
+		if _, err := n.readData("raft/" + name); err != nil {
 			u.failf("%v", err)
 		}
 	})
@@ -136,7 +135,7 @@ func peersFileWithWipedServers(in *incident) {
 	servers := in.loseQuorum()
 	in.writePeersFile(servers[0], servers)
 	for _, n := range servers[1:] {
-		n.drive = newDrive()
+		panicOnError(n.removeData("raft"))
 	}
 	in.operator.restartAll()
 	in.expectOneHistory(servers...)
@@ -211,7 +210,7 @@ func (in *incident) expectDivergence(winner *node, losers []*node, heal func()) 
 				u.failf("%s is still running, or exited without recovery instructions: %q", n, text)
 			}
 		})
-		r := must(agent.OpenRecovery(n.path("data"), n.logDisk()))
+		r := must(agent.OpenRecovery(n.path("data"), n.mount()))
 		var saved bytes.Buffer
 		panicOnError(r.Save(&saved))
 		r.Close()

@@ -56,7 +56,7 @@ func readBeforeCatchUp(in *incident) {
 	u.sendDNS("baseline.service", dns.TypeA).wantBody(baselineAddress)
 
 	n.stop()
-	panicOnError(n.drive.mount().Remove("committed"))
+	panicOnError(n.removeData("raft/committed"))
 	n.start()
 	in.sleep(10 * time.Second)
 	// These routes describe the agent or the Raft configuration, not the replicated

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -94,7 +93,7 @@ func (in *incident) awaitFailure(n *node) {
 // expectKeyRemoved checks that none of the node's keyring files contains key.
 func (in *incident) expectKeyRemoved(n *node, key string) {
 	for _, file := range []string{"local.keyring", "remote.keyring"} {
-		if b, _ := os.ReadFile(n.path("data", "serf", file)); strings.Contains(string(b), key) {
+		if b, _ := n.readData("serf/" + file); strings.Contains(string(b), key) {
 			in.asserting(revoked).failf("%s still has the removed key in %s", n, file)
 		}
 	}

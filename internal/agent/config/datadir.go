@@ -5,25 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
-)
 
-// stateFiles lists the JSON files that an agent stores at the top level of its data
-// directory, which may also be a configuration directory.
-var stateFiles = []string{
-	"acl-tokens.json", "cluster.json", "datacenters.json", "gossip-wan.json", "gossip.json",
-	"peers.json", "reports.json", "server-settings.json", "wan.json",
-}
+	"praetor/internal/datadir"
+)
 
 // isStateFile reports whether a file in a configuration directory holds agent state.
 // The name alone is not enough, because gossip.json is also a common name for the file
 // that holds the encryption key. Since data_dir may not be known yet, a data directory
 // is recognized by its node-id file.
 func (b *builder) isStateFile(name string, env Environment) bool {
-	if !slices.Contains(stateFiles, filepath.Base(name)) {
+	if !datadir.IsJSONFile(filepath.Base(name)) {
 		return false
 	}
-	if _, err := env.ReadFile(filepath.Join(filepath.Dir(name), "node-id")); err != nil {
+	if _, err := env.ReadFile(filepath.Join(filepath.Dir(name), datadir.NodeID.String())); err != nil {
 		return false
 	}
 	text, err := env.ReadFile(name)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"praetor/catalog"
+	"praetor/internal/datadir"
 	"praetor/internal/lib/redact"
 	"praetor/internal/lib/textfile"
 	"praetor/kv"
@@ -254,7 +255,7 @@ func (b *builder) readFile(name string, isHCL bool, env Environment) ([]string, 
 	if err != nil {
 		return nil, fmt.Errorf("-config-file: %w", err)
 	}
-	if slices.Contains(stateFiles, filepath.Base(name)) {
+	if datadir.IsJSONFile(filepath.Base(name)) {
 		b.stateNameClashes = append(b.stateNameClashes, name)
 	}
 	return b.merge(name, isHCL || extension(name) == ".hcl", text)

@@ -2,16 +2,10 @@ package gossip
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
 	"net"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"time"
 
-	"praetor/internal/agent/durable"
 	"praetor/internal/lib/network"
 	"praetor/internal/lib/wire"
 	"praetor/swim/keyring"
@@ -26,25 +20,14 @@ import (
 // history. A peer whose release has no key history replies to both requests and closes
 // the connection.
 
-// HistorySuffix is appended to the name of a keyring file to form the name of its
-// history file. The history contains no keys, so it is written even if the keyring is
-// not.
-const HistorySuffix = ".removed"
-
-// loadHistory reads the history from the file at path, where later changes are also
-// saved. If path is "", the history is kept in memory only.
-func (g *Guard) loadHistory(path string) error {
-	if g.historyFile = path; path == "" {
-		return nil
-	}
-	b, err := os.ReadFile(path)
-	if err == nil {
+// loadHistory reads the history file. The history contains no keys, so it is stored even
+// if the keyring is not.
+func (g *Guard) loadHistory() error {
+	_, err := g.data.Load(g.historyFile, func(b []byte) (err error) {
 		g.history, err = keyring.DecodeHistory(b)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read the history of removed gossip keys: %w; make sure that encrypt is set to the current key, then delete %s", err, path)
-	}
-	return nil
+		return err
+	})
+	return err
 }
 
 // commit persists a ring and its history, then makes them current. The caller must hold
@@ -53,15 +36,12 @@ func (g *Guard) loadHistory(path string) error {
 // The history is written first. A crash between the two writes leaves a removed key in
 // the ring, but the next catchUp drops it.
 func (g *Guard) commit(next *keyring.Ring, history keyring.History) error {
-	if g.historyFile != "" && !history.Equal(g.history) {
-		if err := os.MkdirAll(filepath.Dir(g.historyFile), 0o700); err != nil {
-			return err
-		}
-		if err := durable.Replace(g.historyFile, keyring.AppendHistory(nil, history)); err != nil {
+	if !history.Equal(g.history) {
+		if err := g.data.Write(g.historyFile, keyring.AppendHistory(nil, history)); err != nil {
 			return err
 		}
 	}
-	if next != g.ring.Load() && g.save != nil {
+	if next != g.ring.Load() {
 		if err := g.save(next); err != nil {
 			return err
 		}

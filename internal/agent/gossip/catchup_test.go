@@ -1,10 +1,10 @@
 package gossip
 
 import (
-	"path/filepath"
 	"slices"
 	"testing"
 
+	"praetor/internal/datadir"
 	"praetor/internal/lib/network"
 	"praetor/swim/keyring"
 )
@@ -16,12 +16,12 @@ func TestCatchUpAfterSharedMissedRotation(t *testing.T) {
 	member, _ := testGuard(t, "dc1", next, old)
 	member.Do(keyring.Request{Op: keyring.Remove, Key: old})
 
-	path := filepath.Join(t.TempDir(), RingLAN)
+	data := tempDir(t)
 	other, _ := testGuard(t, "dc1", old)
-	if err := writeRing(path, other.ring.Load()); err != nil {
+	if err := storedIn(data, other).save(other.ring.Load()); err != nil {
 		t.Fatal(err)
 	}
-	g, err := NewGuard(Encryption{Label: "dc1", Key: next, File: path, HistoryFile: path + HistorySuffix}, other.log)
+	g, err := NewGuard(Encryption{Label: "dc1", Key: next, Dir: data, File: datadir.KeyringLAN, HistoryFile: datadir.RemovedKeysLAN}, other.log)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/limit"
+	"praetor/internal/datadir"
 	"praetor/internal/lib/entropy"
 	"praetor/swim"
 	"praetor/swim/keyring"
@@ -41,9 +42,8 @@ type Guard struct {
 	// running cluster. First, all agents get a key with both options set. Then
 	// sendPlaintext is turned off on all agents, and finally acceptPlaintext.
 	sendPlaintext, acceptPlaintext bool
-	rejectPlaintext                atomic.Bool               // overrides acceptPlaintext
-	twin                           *Guard                    // the other pool's guard, which mirrors key changes; may be nil
-	save                           func(*keyring.Ring) error // writes a new ring to disk; nil if in memory only
+	rejectPlaintext                atomic.Bool // overrides acceptPlaintext
+	twin                           *Guard      // the other pool's guard, which mirrors key changes; may be nil
 	random                         entropy.Source
 	log                            *slog.Logger
 
@@ -51,11 +51,11 @@ type Guard struct {
 	recent keyring.Recent // the nonces of recent datagrams
 	drops  map[string]*dropCounter
 
-	ringMu      sync.Mutex      // held while changing the ring; guards history
-	history     keyring.History // removed keys; see catchup.go
-	historyFile string
+	ringMu  sync.Mutex      // held while changing the ring; guards history
+	history keyring.History // removed keys; see catchup.go
 
-	readOnly bool // see Encryption.ReadOnly
+	data                  *datadir.Dir
+	ringFile, historyFile datadir.File
 }
 
 // dropCounter counts the messages dropped for one reason.
@@ -81,22 +81,22 @@ var dropReasons = []string{dropUnencrypted, dropNoKey, dropUndecryptable, dropMa
 type Encryption struct {
 	Label                          string         // pool name; messages from other pools fail to decrypt
 	Key                            keyring.Key    // if zero, use the keys in File, or do not encrypt
-	File                           string         // stores the keys; "" means no file
-	HistoryFile                    string         // records which keys were removed; "" means no file
+	Dir                            *datadir.Dir   // holds File and HistoryFile
+	File                           datadir.File   // stores the keys; zero means no file
+	HistoryFile                    datadir.File   // records which keys were removed
 	SendPlaintext, AcceptPlaintext bool           // send or accept unencrypted messages; see Guard
 	Rand                           entropy.Source // provides the nonces
-	ReadOnly                       bool           // never write File
 }
 
 // NewGuard returns a guard for one pool.
 func NewGuard(e Encryption, log *slog.Logger) (*Guard, error) {
 	g := newGuard(e.Label, log)
-	g.readOnly = e.ReadOnly
+	g.data, g.ringFile, g.historyFile = e.Dir, e.File, e.HistoryFile
 	g.sendPlaintext, g.acceptPlaintext, g.random = e.SendPlaintext, e.AcceptPlaintext, e.Rand
-	if err := g.loadHistory(e.HistoryFile); err != nil {
+	if err := g.loadHistory(); err != nil {
 		return nil, err
 	}
-	return g, g.loadRing(e.File, e.Key)
+	return g, g.loadRing(e.Key)
 }
 
 // SetRejectPlaintext sets whether both pools reject unencrypted messages regardless of
@@ -175,10 +175,8 @@ func (g *Guard) adoptSpare(spare *keyring.Ring) {
 	}
 	g.ring.Store(spare)
 	g.log.Info("agent: the cluster has rotated its gossip keys; switching to the configured key")
-	if g.save != nil {
-		if err := g.save(spare); err != nil {
-			g.log.Warn("agent: failed to save the keyring", "error", err)
-		}
+	if err := g.save(spare); err != nil {
+		g.log.Warn("agent: failed to save the keyring", "error", err)
 	}
 }
 

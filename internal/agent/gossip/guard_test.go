@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"praetor/internal/datadir"
 	"praetor/internal/lib/network"
 	"praetor/internal/lib/wire"
 	"praetor/swim"
@@ -41,6 +42,14 @@ func testGuard(t testing.TB, label string, keys ...keyring.Key) (*Guard, *bytes.
 		g.ring.Store(r)
 	}
 	return g, &out
+}
+
+func tempDir(t *testing.T) *datadir.Dir { return datadir.New(t.TempDir(), datadir.Options{}) }
+
+// storedIn makes g keep its keys in data, and returns g.
+func storedIn(data *datadir.Dir, g *Guard) *Guard {
+	g.data, g.ringFile = data, datadir.KeyringLAN
+	return g
 }
 
 var peerAddr = netip.MustParseAddrPort("10.0.0.7:8301")
@@ -252,10 +261,11 @@ func TestKeysAreAlwaysSentEncrypted(t *testing.T) {
 // The keyring file must preserve the keys across a restart, be readable only by its
 // owner, and take precedence over the configured key.
 func TestKeyringFilePersistsKeys(t *testing.T) {
-	path := filepath.Join(t.TempDir(), RingLAN)
+	data := tempDir(t)
+	path := data.Path(datadir.KeyringLAN)
 	k1, k2 := testKey(t, 1), testKey(t, 2)
 	first, _ := testGuard(t, "dc1")
-	if err := first.loadRing(path, k1); err != nil {
+	if err := storedIn(data, first).loadRing(k1); err != nil {
 		t.Fatal(err)
 	}
 	for _, req := range []keyring.Request{{Op: keyring.Install, Key: k2}, {Op: keyring.Use, Key: k2}} {
@@ -268,7 +278,7 @@ func TestKeyringFilePersistsKeys(t *testing.T) {
 		t.Errorf("keyring file mode = %v, %v; want 0600", info.Mode(), err)
 	}
 	second, log := testGuard(t, "dc1")
-	if err := second.loadRing(path, k1); err != nil {
+	if err := storedIn(data, second).loadRing(k1); err != nil {
 		t.Fatal(err)
 	}
 	if got := second.ring.Load().Keys(); len(got) != 2 || got[0] != k2 {
@@ -295,10 +305,10 @@ func TestLoadRingRejectsInvalidFile(t *testing.T) {
 		`["c2VjcmV0 not one"]`:   "base64",
 		strings.Repeat(" ", 5e3): "at most",
 	} {
-		path := filepath.Join(t.TempDir(), "local.keyring")
-		os.WriteFile(path, []byte(text), 0o600)
+		data := tempDir(t)
+		data.Write(datadir.KeyringLAN, []byte(text))
 		g, _ := testGuard(t, "dc1")
-		err := g.loadRing(path, testKey(t, 1))
+		err := storedIn(data, g).loadRing(testKey(t, 1))
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "c2Vj") {
 			t.Errorf("loadRing(%.20q): unexpected result %v", text, err)
 		}
@@ -353,14 +363,14 @@ func TestFallsBackToConfiguredKeyWhenRingIsRejected(t *testing.T) {
 		_, err := (&Port{net: network.System, Guard: g, log: g.log}).exchange(t.Context(), swim.Stream{To: port.tcp.Addr().(*net.TCPAddr).AddrPort(), Data: []byte("\x01hello")})
 		return err
 	}
-	path := filepath.Join(t.TempDir(), RingLAN)
+	data := tempDir(t)
 	newStaleGuard := func() *Guard {
 		old, _ := testGuard(t, "dc1", oldKey)
-		if err := writeRing(path, old.ring.Load()); err != nil {
+		if err := storedIn(data, old).save(old.ring.Load()); err != nil {
 			t.Fatal(err)
 		}
 		g, _ := testGuard(t, "dc1")
-		if err := g.loadRing(path, newKey); err != nil {
+		if err := storedIn(data, g).loadRing(newKey); err != nil {
 			t.Fatal(err)
 		}
 		return g
@@ -378,7 +388,7 @@ func TestFallsBackToConfiguredKeyWhenRingIsRejected(t *testing.T) {
 	if err := send(g); err != nil {
 		t.Errorf("exchange with the configured key failed: %v", err)
 	}
-	saved, err := readRing(path, g.log)
+	saved, err := g.readRing()
 	if err != nil || saved.Primary() != newKey || !saved.Has(oldKey) || g.ring.Load().Primary() != newKey {
 		t.Errorf("saved ring lacks the old key or the new primary key (err = %v)", err)
 	}

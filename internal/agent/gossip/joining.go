@@ -7,14 +7,13 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"praetor/internal/agent/durable"
 	"praetor/internal/agent/loop"
+	"praetor/internal/datadir"
 	"praetor/internal/driver/join"
 	"praetor/swim"
 )
@@ -25,27 +24,18 @@ type knownMembers struct {
 	Addrs []netip.AddrPort
 }
 
-func readKnownMembers(path string) (k knownMembers, err error) {
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return knownMembers{}, err
+// readKnownMembers returns the stored members, or none.
+func readKnownMembers(d *datadir.Dir, f datadir.File) (k knownMembers) {
+	if loaded, _ := d.Load(f, func(b []byte) error { return json.Unmarshal(b, &k) }); !loaded {
+		return knownMembers{}
 	}
-	err = json.Unmarshal(b, &k)
-	return k, err
-}
-
-func (k knownMembers) write(path string) error {
-	b, err := json.Marshal(k)
-	if err != nil {
-		return err
-	}
-	return durable.Replace(path, b)
+	return k
 }
 
 // persistMembers keeps the known-members file up to date until ctx is done.
 func (p *Pool) persistMembers(ctx context.Context) {
 	var last knownMembers
-	if p.join.File == "" {
+	if p.join.Dir == nil {
 		return
 	}
 	for {
@@ -74,7 +64,11 @@ func (p *Pool) saveMembers(k knownMembers) error {
 		return nil
 	}
 	p.left = k.Left
-	return k.write(p.join.File)
+	b, err := json.Marshal(k)
+	if err != nil {
+		return err
+	}
+	return p.join.Dir.Write(p.join.File, b)
 }
 
 const joinTimeout = 10 * time.Second // for one member, or for one DNS lookup
@@ -89,7 +83,7 @@ func (p *Pool) jitter(d time.Duration) time.Duration { return d/2 + p.join.Rand.
 func (p *Pool) targets() []string {
 	list := slices.Clone(p.join.Targets)
 	p.join.Rand.NewRand().Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
-	saved, _ := readKnownMembers(p.join.File)
+	saved := readKnownMembers(p.join.Dir, p.join.File)
 	if saved.Left && !p.join.Rejoin {
 		return list
 	}
@@ -312,8 +306,7 @@ func (p *Pool) JoinOne(ctx context.Context, target string) error {
 	return nil
 }
 
-// HasKnownMembers reports whether the file at path lists any members.
-func HasKnownMembers(path string) bool {
-	k, _ := readKnownMembers(path)
-	return len(k.Addrs) > 0
+// HasKnownMembers reports whether a pool's file lists any members.
+func HasKnownMembers(d *datadir.Dir, f datadir.File) bool {
+	return len(readKnownMembers(d, f).Addrs) > 0
 }

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
-	"path/filepath"
 	"slices"
 	"testing"
 
 	"praetor/internal/agent/loop"
+	"praetor/internal/datadir"
 	"praetor/internal/dev/loopback"
 	"praetor/swim"
 )
@@ -17,7 +17,7 @@ import (
 // An agent that was stopped or crashed rejoins the members that it knew. An agent that
 // left gracefully does so only with -rejoin.
 func TestRejoinAfterLeaveOnlyIfConfigured(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "gossip.json")
+	data := tempDir(t)
 	for _, c := range []struct {
 		left, rejoin bool
 		want         []string
@@ -28,10 +28,10 @@ func TestRejoinAfterLeaveOnlyIfConfigured(t *testing.T) {
 		{true, true, []string{"seed", "10.0.0.7:8301"}},
 	} {
 		k := knownMembers{Left: c.left, Addrs: []netip.AddrPort{netip.MustParseAddrPort("10.0.0.7:8301")}}
-		if err := k.write(file); err != nil {
+		p := &Pool{join: Join{Targets: []string{"seed"}, Dir: data, File: datadir.MembersLAN, Rejoin: c.rejoin}}
+		if err := p.saveMembers(k); err != nil {
 			t.Fatal(err)
 		}
-		p := &Pool{join: Join{Targets: []string{"seed"}, File: file, Rejoin: c.rejoin}}
 		if got := p.targets(); !slices.Equal(got, c.want) {
 			t.Errorf("left %v, -rejoin %v: targets() = %v, want %v", c.left, c.rejoin, got, c.want)
 		}
@@ -46,7 +46,7 @@ func TestRejoinAfterLeaveOnlyIfConfigured(t *testing.T) {
 func TestLeftFlagSurvivesMembershipChanges(t *testing.T) {
 	p := &Pool{
 		Loop: loop.New(loop.Clock{}), log: slog.New(slog.DiscardHandler),
-		join: Join{File: filepath.Join(t.TempDir(), "gossip.json")}, changed: make(chan struct{}),
+		join: Join{Dir: tempDir(t), File: datadir.MembersLAN}, changed: make(chan struct{}),
 	}
 	close(p.Loop.Done) // makes Leave return without announcing
 	setMember := func(addr string) {
@@ -60,9 +60,9 @@ func TestLeftFlagSurvivesMembershipChanges(t *testing.T) {
 		for range 2 { // the second send completes once the first is handled
 			p.changed <- struct{}{}
 		}
-		k, err := readKnownMembers(p.join.File)
-		if want := addr == "10.0.0.8:8301"; err != nil || k.Left != want {
-			t.Errorf("with %s: %+v, %v; want left %v", addr, k, err, want)
+		k := readKnownMembers(p.join.Dir, p.join.File)
+		if want := addr == "10.0.0.8:8301"; len(k.Addrs) == 0 || k.Left != want {
+			t.Errorf("with %s: %+v; want left %v", addr, k, want)
 		}
 		_ = p.Leave(ctx)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/loop"
+	"praetor/internal/datadir"
 	"praetor/internal/driver/join"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/metric"
@@ -72,7 +73,8 @@ type Events struct {
 type Join struct {
 	Targets       []string       // members to contact: "host", "host:port" or an IP address
 	Port          int            // for targets without a port
-	File          string         // stores the members for the next start; "" means no file
+	Dir           *datadir.Dir   // holds File
+	File          datadir.File   // stores the members for the next start
 	MaxInterval   time.Duration  // maximum time between attempts
 	MaxAttempts   int            // maximum number of attempts; 0 means no limit
 	RequiredPeers int            // stop once this many members have responded
@@ -268,7 +270,7 @@ func (p *Pool) handleStreamReply(id swim.StreamID, b []byte, err error) {
 // Leave leaves the pool gracefully, and records in the known-members file that the
 // agent has left.
 func (p *Pool) Leave(ctx context.Context) error {
-	if p.join.File != "" {
+	if p.join.Dir != nil {
 		k := knownMembers{Left: true, Addrs: join.AddrsToPersist(p.Members(), p.self.Name)}
 		if err := p.saveMembers(k); err != nil {
 			p.log.Warn("agent: failed to record that this agent has left", "error", err)

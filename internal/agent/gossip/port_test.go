@@ -23,7 +23,7 @@ func realNetwork(key keyring.Key) nettest.Network {
 			addr := netip.MustParseAddrPort(loopback.Net(t) + "1:8301")
 			log := slog.New(slog.DiscardHandler)
 			guard := newGuard("", log)
-			if err := guard.loadRing("", key); err != nil {
+			if err := guard.loadRing(key); err != nil {
 				t.Fatal(err)
 			}
 			port, err := Listen(network.System, addr, guard, log)

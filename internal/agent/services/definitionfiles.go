@@ -5,25 +5,15 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
-	"praetor/internal/agent/durable"
+	"praetor/internal/datadir"
 	"praetor/internal/local"
 )
 
-// Definitions registered over HTTP are stored in these subdirectories of the data
-// directory, and registered again when the agent starts. Each definition has its own
-// file, named after a hash of its ID.
-const (
-	servicesDir = "services"
-	checksDir   = "checks"
-
-	maintenanceDir = "maintenance"
-)
+// Definitions registered over HTTP are stored in the data directory, and registered again
+// when the agent starts. Each definition has its own file, named after a hash of its ID.
 
 // replaceFileDefinitions replaces the definitions that came from configuration files.
 // It applies the usable ones, and logs and returns an error for each of the others.
@@ -41,13 +31,13 @@ func (r *Registry) replaceFileDefinitions(now time.Duration, services []local.Se
 		// The service may have been registered over HTTP before a file defined
 		// it. Its old definition must not come back after a restart.
 		if !remaining[s.ID] {
-			r.removeFiles(servicesDir, s.ID)
+			r.removeFiles(datadir.Services, s.ID)
 		}
 	}
 	for _, id := range r.state.TakeRemovedChecks() { // their services are no longer defined
-		r.removeFiles(checksDir, id)
+		r.removeFiles(datadir.Checks, id)
 		if service, ok := local.MaintenanceServiceID(id); ok {
-			r.removeFiles(maintenanceDir, service)
+			r.removeFiles(datadir.Maintenance, service)
 		}
 	}
 	return unusable
@@ -55,7 +45,7 @@ func (r *Registry) replaceFileDefinitions(now time.Duration, services []local.Se
 
 // restoreServices re-registers the services that were registered over HTTP.
 func (r *Registry) restoreServices(now time.Duration) error {
-	return r.eachFile(servicesDir, func(b []byte) error {
+	return r.eachFile(datadir.Services, func(b []byte) error {
 		d, err := local.DecodeService(b)
 		if err != nil {
 			return err
@@ -73,7 +63,7 @@ func (r *Registry) restoreChecks(now time.Duration) error {
 	for _, c := range r.state.Checks() {
 		definedInFile[c.Check.CheckID] = c.Definition.Source == local.FromFile
 	}
-	return r.eachFile(checksDir, func(b []byte) error {
+	return r.eachFile(datadir.Checks, func(b []byte) error {
 		d, err := local.DecodeCheck(b)
 		if err != nil || definedInFile[d.ID] {
 			return err
@@ -86,7 +76,7 @@ func (r *Registry) restoreChecks(now time.Duration) error {
 // restoreMaintenance restores maintenance mode after a restart, including for services
 // defined in configuration files.
 func (r *Registry) restoreMaintenance(now time.Duration) error {
-	return r.eachFile(maintenanceDir, func(b []byte) error {
+	return r.eachFile(datadir.Maintenance, func(b []byte) error {
 		d, err := local.DecodeCheck(b)
 		if err != nil {
 			return err
@@ -94,7 +84,7 @@ func (r *Registry) restoreMaintenance(now time.Duration) error {
 		err = r.state.AddCheck(now, d)
 		var unknown *local.UnknownError
 		if errors.As(err, &unknown) && !r.unusable.has(d.ServiceID) {
-			r.removeFiles(maintenanceDir, d.ServiceID) // the service was removed while the agent was down
+			r.removeFiles(datadir.Maintenance, d.ServiceID) // the service was removed while the agent was down
 			return nil
 		}
 		return err
@@ -131,71 +121,51 @@ func (u *unusableFiles) has(id string) bool {
 
 // eachFile calls f with the contents of each definition file in dir. It logs unusable
 // definitions and leaves their files in place.
-func (r *Registry) eachFile(dir string, f func(b []byte) error) error {
-	if r.dir == "" {
-		return nil
-	}
-	files, err := os.ReadDir(r.path(dir))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
+func (r *Registry) eachFile(dir datadir.File, f func(b []byte) error) error {
+	files, err := r.dir.List(dir)
+	if err != nil {
 		return fmt.Errorf("read stored definitions: %w", err)
 	}
 	for _, file := range files {
-		if filepath.Ext(file.Name()) == ".tmp" {
-			continue // left by a crash
-		}
-		path := r.path(dir, file.Name())
-		b, err := os.ReadFile(path)
+		b, err := r.dir.Read(file)
 		if err == nil {
 			err = f(b)
 		}
 		if err != nil {
-			r.unusable.set(file.Name(), true)
-			r.log.Error("agent: a stored definition is unusable, so its catalog entry is left unchanged; register it again or deregister it", "file", path, "error", err)
+			r.unusable.set(file.Base(), true)
+			r.log.Error("agent: a stored definition is unusable, so its catalog entry is left unchanged; register it again or deregister it", "file", r.dir.Path(file), "error", err)
 		}
 	}
 	return nil
 }
 
 // saveFiles writes definitions registered over HTTP to the data directory.
-func (r *Registry) saveFiles(defs ...definitionFile) error {
-	if r.dir == "" {
-		return nil
-	}
-	var files []durable.File
-	for _, def := range defs {
-		if err := os.MkdirAll(r.path(def.dir), 0o700); err != nil {
-			return fmt.Errorf("save definition: %w", err)
-		}
-		files = append(files, durable.File{Path: r.path(def.dir, fileName(def.id)), Data: def.data})
-	}
-	if err := durable.ReplaceAll(files...); err != nil {
+func (r *Registry) saveFiles(files ...datadir.Content) error {
+	if err := r.dir.WriteAll(files...); err != nil {
 		return fmt.Errorf("save definition: %w", err)
 	}
 	return nil
 }
 
-// definitionFile is an encoded definition for saveFiles to write.
-type definitionFile struct {
-	dir, id string
-	data    []byte
+// definitionFile returns the file in dir that stores the encoded definition b.
+func definitionFile(dir datadir.File, id string, b []byte) datadir.Content {
+	return datadir.Content{File: dir.Named(fileName(id)), Data: b}
 }
 
 // encodeServiceFiles returns the files that store a service. Each check has its own
 // file, because it can be changed or removed separately. The check files come first: if
 // a crash left only the service file, the service would appear healthy.
-func encodeServiceFiles(d local.Service) (files []definitionFile, err error) {
+func encodeServiceFiles(d local.Service) (files []datadir.Content, err error) {
 	for _, c := range d.Checks {
 		b, err := local.EncodeCheck(c)
 		if err != nil {
 			return nil, err
 		}
-		files = append(files, definitionFile{checksDir, c.ID, b})
+		files = append(files, definitionFile(datadir.Checks, c.ID, b))
 	}
 	d.Checks = nil
 	b, err := local.EncodeService(d)
-	return append(files, definitionFile{servicesDir, d.Spec.ID, b}), err
+	return append(files, definitionFile(datadir.Services, d.Spec.ID, b)), err
 }
 
 func fileName(id string) string {
@@ -206,24 +176,13 @@ func fileName(id string) string {
 // removeFiles removes the files of the given definitions, if they exist. It also syncs
 // the directory, because a deregistered service must not reappear after a power
 // failure.
-func (r *Registry) removeFiles(dir string, ids ...string) {
-	if r.dir == "" {
-		return
-	}
-	var errs []error
-	found := false
+func (r *Registry) removeFiles(dir datadir.File, ids ...string) {
+	var files []datadir.File
 	for _, id := range ids {
 		r.unusable.set(fileName(id), false)
-		err := os.Remove(r.path(dir, fileName(id)))
-		if !errors.Is(err, fs.ErrNotExist) {
-			found = true
-			errs = append(errs, err)
-		}
+		files = append(files, dir.Named(fileName(id)))
 	}
-	if !found {
-		return
-	}
-	if err := errors.Join(append(errs, durable.SyncDir(r.path(dir)))...); err != nil {
+	if err := r.dir.Remove(files...); err != nil {
 		r.log.Warn("agent: failed to remove a stored definition; it will reappear after a restart", "error", err)
 	}
 }
@@ -231,7 +190,7 @@ func (r *Registry) removeFiles(dir string, ids ...string) {
 // removeServiceFiles removes the files for a service, its checks and its maintenance
 // mode.
 func (r *Registry) removeServiceFiles(id string, checks []string) {
-	r.removeFiles(servicesDir, id)
-	r.removeFiles(checksDir, checks...)
-	r.removeFiles(maintenanceDir, id)
+	r.removeFiles(datadir.Services, id)
+	r.removeFiles(datadir.Checks, checks...)
+	r.removeFiles(datadir.Maintenance, id)
 }

@@ -11,6 +11,7 @@ import (
 	"praetor/catalog"
 	"praetor/internal/agent/loop"
 	"praetor/internal/agent/services/definition"
+	"praetor/internal/datadir"
 	"praetor/internal/local"
 )
 
@@ -90,7 +91,7 @@ func (r *Registry) RegisterService(ctx context.Context, def api.ServiceDefinitio
 		r.log.Warn("agent: " + w)
 	}
 	r.log.Debug("agent: registered a service", "service", cmp.Or(def.ID, def.Name))
-	r.removeFiles(checksDir, removed...)
+	r.removeFiles(datadir.Checks, removed...)
 	return r.saveFiles(files...)
 }
 
@@ -131,7 +132,7 @@ func (r *Registry) RegisterCheck(ctx context.Context, def api.CheckDefinition) e
 	if err := r.runOnLoop(ctx, func(now time.Duration) error { return r.state.AddCheck(now, d) }); err != nil {
 		return apiErr(err)
 	}
-	return r.saveFiles(definitionFile{checksDir, d.ID, b})
+	return r.saveFiles(definitionFile(datadir.Checks, d.ID, b))
 }
 
 // checkScriptsAllowed rejects script checks registered over HTTP unless the
@@ -155,7 +156,7 @@ func (r *Registry) DeregisterCheck(ctx context.Context, id string) error {
 		return err
 	})
 	if err == nil {
-		r.removeFiles(checksDir, removed...)
+		r.removeFiles(datadir.Checks, removed...)
 	}
 	return apiErr(err)
 }
@@ -187,10 +188,10 @@ func (r *Registry) Maintenance(ctx context.Context, service string, on bool, rea
 	}
 	r.log.Info("agent: maintenance mode changed", "enabled", on, "service", cmp.Or(service, "(the whole node)"), "reason", reason)
 	if !on {
-		r.removeFiles(maintenanceDir, service)
+		r.removeFiles(datadir.Maintenance, service)
 		return nil
 	}
-	return r.saveFiles(definitionFile{maintenanceDir, service, b})
+	return r.saveFiles(definitionFile(datadir.Maintenance, service, b))
 }
 
 // services returns the services as they should appear in the catalog.

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"log/slog"
-	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"praetor/internal/acl"
 	"praetor/internal/agent/loop"
 	"praetor/internal/agent/services/probe"
+	"praetor/internal/datadir"
 	"praetor/internal/diagnosis"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/network"
@@ -26,9 +26,9 @@ import (
 // Options configures a Registry.
 type Options struct {
 	Local        local.Config
-	Scripts      bool   // allow script checks from any source, including HTTP
-	LocalScripts bool   // allow script checks in definitions from files
-	Dir          string // the data directory; "" disables persistence
+	Scripts      bool         // allow script checks from any source, including HTTP
+	LocalScripts bool         // allow script checks in definitions from files
+	Dir          *datadir.Dir // nil disables persistence
 	Servers      Servers
 	TLS          func() *tls.Config // see probe.Options
 	Network      network.Network
@@ -72,7 +72,7 @@ type Registry struct {
 	// Without it, two concurrent changes could leave the file with an older definition
 	// than the agent has.
 	definitionMu sync.Mutex
-	dir          string
+	dir          *datadir.Dir
 	unusable     unusableFiles
 
 	reportsDue chan struct{} // wakes persistReports
@@ -118,11 +118,6 @@ func New(ctx context.Context, c loop.Clock, o Options, services []local.Service,
 	}
 	r.restoreReports(c.Now())
 	return r, nil
-}
-
-// path returns the path of a file in the data directory.
-func (r *Registry) path(elem ...string) string {
-	return filepath.Join(append([]string{r.dir}, elem...)...)
 }
 
 // Run runs the registry until ctx is done, then writes the latest TTL check reports to

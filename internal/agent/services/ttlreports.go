@@ -3,24 +3,17 @@ package services
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"io/fs"
-	"os"
 	"time"
 
-	"praetor/internal/agent/durable"
+	"praetor/internal/datadir"
 	"praetor/internal/local"
 )
 
-// reportsFile is the file in the data directory that stores the state of the TTL
-// checks.
-const reportsFile = "reports.json"
-
-// reportsInterval is how often the file is written while the agent runs. A crash loses
+// reportsInterval is how often datadir.Reports is written while the agent runs. A crash loses
 // the reports since the last write, so after a crash each TTL is extended by this much.
 const reportsInterval = 10 * time.Second
 
-// savedReports is the contents of reportsFile.
+// savedReports is the contents of datadir.Reports.
 type savedReports struct {
 	At     time.Time
 	Whole  bool // the agent stopped cleanly, so no report is missing
@@ -29,20 +22,8 @@ type savedReports struct {
 
 // restoreReports restores the TTL checks to their state before the restart.
 func (r *Registry) restoreReports(now time.Duration) {
-	if r.dir == "" {
-		return
-	}
-	path := r.path(reportsFile)
-	b, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return
-	}
 	var saved savedReports
-	if err == nil {
-		err = json.Unmarshal(b, &saved)
-	}
-	if err != nil {
-		r.log.Warn("agent: failed to read the saved state of TTL checks; the checks start from their initial state", "file", path, "error", err)
+	if loaded, _ := r.dir.Load(datadir.Reports, func(b []byte) error { return json.Unmarshal(b, &saved) }); !loaded {
 		return
 	}
 	downtime := max(0, time.Since(saved.At)) // the clock may have been set back
@@ -58,7 +39,7 @@ func (r *Registry) restoreReports(now time.Duration) {
 // persistReports writes the file periodically, whenever the core requests it, and once
 // more after the loop has stopped.
 func (r *Registry) persistReports(ctx context.Context) {
-	if r.dir == "" {
+	if r.dir == nil {
 		return
 	}
 	ticker := time.NewTicker(reportsInterval)
@@ -88,7 +69,7 @@ func (r *Registry) persistReports(ctx context.Context) {
 func (r *Registry) writeReports(saved savedReports) {
 	b, err := json.Marshal(saved)
 	if err == nil {
-		err = durable.Replace(r.path(reportsFile), b)
+		err = r.dir.Write(datadir.Reports, b)
 	}
 	if err != nil {
 		r.log.Warn("agent: failed to save the state of TTL checks for the next start", "error", err)

@@ -4,21 +4,14 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"io/fs"
 	"net/http"
-	"os"
 	"strconv"
 
-	"praetor/internal/agent/durable"
+	"praetor/internal/datadir"
 	"praetor/internal/roster"
 	"praetor/internal/server"
 	"praetor/raft"
 )
-
-// FileCluster is the file in a client's data directory that records which cluster the
-// client belongs to.
-const FileCluster = "cluster.json"
 
 // clusterFile is the on-disk form of a roster.ClusterIdentity. The ID is hexadecimal so
 // that operators can compare it with gossip tags and server logs, which use the same
@@ -31,41 +24,32 @@ type clusterFile struct {
 
 // readClusterFile reads which cluster this agent belongs to. If the file does not
 // exist, the agent does not belong to a cluster yet.
-func readClusterFile(path string) (roster.ClusterIdentity, error) {
-	b, err := os.ReadFile(path)
-	if path == "" || errors.Is(err, fs.ErrNotExist) {
-		return roster.ClusterIdentity{}, nil
-	}
+func readClusterFile(d *datadir.Dir) (roster.ClusterIdentity, error) {
 	var file clusterFile
-	if err == nil {
-		err = json.Unmarshal(b, &file)
-	}
 	var cluster uint64
-	if err == nil {
-		cluster, err = strconv.ParseUint(file.Cluster, 16, 64)
-	}
-	if err != nil {
-		return roster.ClusterIdentity{}, fmt.Errorf("read cluster identity from %s: %w; restore the file, or remove it to let the agent use the first servers it discovers", path, err)
-	}
-	return roster.ClusterIdentity{Identity: roster.Identity{Cluster: raft.ClusterID(cluster), Epoch: file.Epoch}, Servers: file.Servers}, nil
+	_, err := d.Load(datadir.Cluster, func(b []byte) (err error) {
+		if err = json.Unmarshal(b, &file); err == nil {
+			cluster, err = strconv.ParseUint(file.Cluster, 16, 64)
+		}
+		return err
+	})
+	id := roster.Identity{Cluster: raft.ClusterID(cluster), Epoch: file.Epoch}
+	return roster.ClusterIdentity{Identity: id, Servers: file.Servers}, err
 }
 
-func writeClusterFile(path string, identity roster.ClusterIdentity) error {
-	if path == "" {
-		return nil
-	}
+func writeClusterFile(d *datadir.Dir, identity roster.ClusterIdentity) error {
 	b, err := json.Marshal(clusterFile{strconv.FormatUint(uint64(identity.Cluster), 16), identity.Epoch, identity.Servers})
 	if err != nil {
 		return err
 	}
-	return durable.Replace(path, b)
+	return d.Write(datadir.Cluster, b)
 }
 
-// PersistCluster makes the agent store its cluster identity in the file at path, and
-// loads the file if it exists. If path is "", it does neither.
-func (s *Servers) PersistCluster(path string) (err error) {
-	s.file = path
-	s.list.OwnCluster, err = readClusterFile(path)
+// PersistCluster makes the agent store its cluster identity in d, and loads the identity
+// that is already there.
+func (s *Servers) PersistCluster(d *datadir.Dir) (err error) {
+	s.data = d
+	s.list.OwnCluster, err = readClusterFile(d)
 	return err
 }
 

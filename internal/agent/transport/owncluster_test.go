@@ -8,10 +8,10 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
+	"praetor/internal/datadir"
 	"praetor/internal/roster"
 	"praetor/internal/server"
 	"praetor/raft"
@@ -21,8 +21,9 @@ import (
 // A client must persist its cluster identity before it contacts a server, and must
 // still have it after a restart.
 func TestClientPersistsClusterIdentity(t *testing.T) {
-	path := filepath.Join(t.TempDir(), FileCluster)
-	if h, err := readClusterFile(path); err != nil || h.Cluster != 0 {
+	data := datadir.New(t.TempDir(), datadir.Options{})
+	path := data.Path(datadir.Cluster)
+	if h, err := readClusterFile(data); err != nil || h.Cluster != 0 {
 		t.Fatalf("without a file: %v %v", h, err)
 	}
 	own, other := newFakeServer(t, nil), newFakeServer(t, nil)
@@ -32,12 +33,12 @@ func TestClientPersistsClusterIdentity(t *testing.T) {
 		return m
 	}
 	r := NewServers(t.Context(), plainDialer, "dc1", 0, slog.New(slog.DiscardHandler))
-	r.file = path
+	r.data = data
 	r.update([]swim.Member{memberOf(own, "s1", "c83de47a02c8fed7")}, "a client")
 
 	restarted := NewServers(t.Context(), plainDialer, "dc1", 0, slog.New(slog.DiscardHandler))
 	var err error
-	if restarted.list.OwnCluster, err = readClusterFile(path); err != nil || restarted.list.OwnCluster.Cluster != 0xc83de47a02c8fed7 {
+	if restarted.list.OwnCluster, err = readClusterFile(data); err != nil || restarted.list.OwnCluster.Cluster != 0xc83de47a02c8fed7 {
 		t.Fatalf("readClusterFile() = %+v, %v; want the saved cluster", restarted.list.OwnCluster, err)
 	}
 	restarted.update([]swim.Member{memberOf(other, "s2", "9")}, "a client")
@@ -49,7 +50,7 @@ func TestClientPersistsClusterIdentity(t *testing.T) {
 	if err := os.WriteFile(path, []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := readClusterFile(path); err == nil || !strings.Contains(err.Error(), path) {
+	if _, err := readClusterFile(data); err == nil || !strings.Contains(err.Error(), path) {
 		t.Errorf("readClusterFile(corrupt file) = %v, want an error that names the file", err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"praetor/dns"
+	"praetor/internal/datadir"
 	"praetor/internal/driver/forward"
 	"praetor/internal/local"
 	"praetor/internal/roster"
@@ -50,7 +51,7 @@ type Servers struct {
 	datacenter string
 	leaderWait time.Duration // how long a request waits for a server that has a leader
 
-	file    string             // stores the cluster identity; "" means no file
+	data    *datadir.Dir       // stores the cluster identity
 	changed chan []swim.Member // the latest members, until Run receives them
 
 	// OnNewEpoch, if set before Run, is called when the agent's cluster has a new
@@ -181,7 +182,7 @@ func (s *Servers) update(members []swim.Member, selfID string) {
 	old, oldWarning := next.OwnCluster, next.ForeignWarning()
 	next.Update(members, s.datacenter, selfID)
 	if !next.OwnCluster.Equal(old) {
-		if err := writeClusterFile(s.file, next.OwnCluster); err != nil {
+		if err := writeClusterFile(s.data, next.OwnCluster); err != nil {
 			s.log.Warn("agent: failed to save the cluster identity", "error", err)
 		}
 	}

@@ -1,6 +1,6 @@
 //go:build unix
 
-package agent
+package datadir
 
 import (
 	"errors"
@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// lockFile opens a file with the given flag, and locks it until it is closed.
-func lockFile(path string, flag int) (*os.File, error) {
+// openLocked opens a file with the given flag, and locks it until it is closed.
+func openLocked(path string, flag int) (*os.File, error) {
 	f, err := os.OpenFile(path, flag, 0o600)
 	if err != nil {
 		return nil, err

@@ -1,13 +1,12 @@
-package durable
+package datadir
 
 import (
 	"os"
-	"path/filepath"
 	"runtime"
 	"testing"
 )
 
-func TestReplaceSkipsUnchangedFile(t *testing.T) {
+func TestWriteSkipsUnchangedFile(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows has no Unix file modes")
 	}
@@ -16,12 +15,13 @@ func TestReplaceSkipsUnchangedFile(t *testing.T) {
 		mode     os.FileMode
 		replaced bool
 	}{{"new", 0o600, false}, {"old", 0o600, true}, {"new", 0o644, true}} {
-		path := filepath.Join(t.TempDir(), "file")
+		d := New(t.TempDir(), Options{})
+		path := d.Path(Tokens)
 		must(t, os.WriteFile(path, []byte(c.old), c.mode))
 		must(t, os.Chmod(path, c.mode))
 		before, err := os.Stat(path)
 		must(t, err)
-		must(t, Replace(path, []byte("new")))
+		must(t, d.Write(Tokens, []byte("new")))
 		after, err := os.Stat(path)
 		must(t, err)
 		got, err := os.ReadFile(path)

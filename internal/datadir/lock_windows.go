@@ -1,4 +1,4 @@
-package agent
+package datadir
 
 import (
 	"errors"
@@ -7,9 +7,9 @@ import (
 	"syscall"
 )
 
-// lockFile opens a file with the given flag and locks it until it is closed. The file
+// openLocked opens a file with the given flag and locks it until it is closed. The file
 // is opened without sharing, which prevents any other process from opening it.
-func lockFile(path string, flag int) (*os.File, error) {
+func openLocked(path string, flag int) (*os.File, error) {
 	name, err := syscall.UTF16PtrFromString(path)
 	if err != nil {
 		return nil, err
