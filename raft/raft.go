@@ -61,6 +61,9 @@ func New(now time.Duration, cfg Config, st Stored) (*Raft, error) {
 	if st.isEmpty() {
 		r.hard.Vote = unknownVote
 	}
+	if st.Incomplete {
+		r.startRecovering()
+	}
 	r.election.lastHeard = longAgo
 	if st.Hard.Term > 0 {
 		honorsLeaseAfterRestart.Hit()
@@ -71,7 +74,7 @@ func New(now time.Duration, cfg Config, st Stored) (*Raft, error) {
 	}
 	r.forwarded.nextSeq = cfg.Rand.Uint64()
 	r.resetElectionTimer()
-	if r.members.quorum.isSoleVoter(cfg.ID) && !r.Fenced() {
+	if r.members.quorum.isSoleVoter(cfg.ID) && !r.Fenced() && !r.hard.Newcomer() {
 		r.campaign()
 	}
 	return r, nil

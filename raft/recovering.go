@@ -64,7 +64,8 @@ package raft
 // A server that starts from an old copy of its disk cannot detect this by itself. It
 // finds out when a leader to which it had acknowledged more entries sends a heartbeat
 // or finds that the logs differ. Until then it votes based on its stale state. An
-// operator who restores a machine image must therefore delete the log in that image.
+// operator who restores a machine image must therefore delete the log in that image. A
+// caller that has its own evidence of the loss sets Stored.Incomplete.
 //
 // Messages that the server sent before losing its state must have been delivered or
 // dropped before it votes again. Also, an empty server assumes that any candidate with

@@ -161,3 +161,12 @@ func (r *Raft) FirstIndex() Index { return r.log.base + 1 }
 // TermAt returns the term of the entry at index i, which must be between FirstIndex and
 // LastIndex.
 func (r *Raft) TermAt(i Index) Term { return r.log.slice(i, i)[0].Term }
+
+// Stable returns the index of the last entry that is durable on this server.
+func (r *Raft) Stable() Index { return r.log.stable }
+
+// Entries returns the retained entries, which the caller must not modify, and the
+// position before the first of them. The term of that position is 0 if it is unknown.
+func (r *Raft) Entries() (base Position, entries []Entry) {
+	return Position{r.log.base, r.log.baseTerm}, r.log.slice(r.log.base+1, r.log.last())
+}

@@ -98,6 +98,10 @@ type Stored struct {
 	Hard     HardState
 	Snapshot SnapshotMeta // zero if there is none
 	Entries  []Entry      // contiguous; the first index is at most Snapshot.Index+1
+
+	// Incomplete means that the caller knows of durable entries that are missing. The
+	// server then starts out recovering too.
+	Incomplete bool
 }
 
 // A Write is a set of changes that the driver must persist. The driver performs writes

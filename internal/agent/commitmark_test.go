@@ -9,7 +9,7 @@ import (
 	"praetor/raft"
 )
 
-var sampleMark = server.CommitMark{Cluster: 7, Position: raft.Position{Index: 9, Term: 2}, Age: time.Second}
+var sampleMark = server.CommitMark{Cluster: 7, Position: raft.Position{Index: 9, Term: 2}, Age: time.Second, Durable: true}
 
 func TestCommitMarkAgingAndCorruption(t *testing.T) {
 	now := time.Unix(1e9, 0)
@@ -28,7 +28,7 @@ func TestCommitMarkAgingAndCorruption(t *testing.T) {
 }
 
 func FuzzDecodeMark(f *testing.F) {
-	now := time.Unix(0, 0)
+	now := time.Unix(1e9, 0)
 	f.Add(encodeMark(sampleMark, now))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if m := decodeMark(b, now); m != (server.CommitMark{}) && decodeMark(encodeMark(m, now), now) != m {

@@ -77,6 +77,9 @@ func (d *driver) applyEffects(now time.Duration) {
 		for _, wake := range e.Wake {
 			go wake()
 		}
+		if e.Hash != nil {
+			go d.hashState(e.Hash)
+		}
 		if d.disk != nil {
 			d.disk.queue.Submit(&e)
 			return
@@ -145,6 +148,12 @@ func (d *driver) loadSnapshot(t *server.LoadTask, src io.ReadCloser) {
 	if replaced != nil {
 		replaced.WakeAll()
 	}
+}
+
+// hashState hashes a state outside the event loop and passes the result to the core.
+func (d *driver) hashState(t *server.HashTask) {
+	sum := t.View.Hash()
+	d.Post(context.Background(), func(now time.Duration) { d.core.Hashed(now, t, sum) })
 }
 
 func (d *driver) snapshotChunkRead(r raft.SnapshotRead, b []byte, last bool, err error) {

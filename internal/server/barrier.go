@@ -87,7 +87,7 @@ func (s *Server) releaseStaleReads() {
 // startRounds starts a round for each mode that has queued reads and no round in
 // progress.
 func (s *Server) startRounds(now time.Duration) {
-	if s.usableLeader() == "" {
+	if !s.mayStartReads() {
 		return
 	}
 	b := &s.barriers
@@ -138,6 +138,9 @@ func (s *Server) finishRound(r raft.ReadResult) {
 
 // releaseReads completes the rounds whose read index has been applied.
 func (s *Server) releaseReads(now time.Duration) {
+	if s.divergence.suspect() {
+		return
+	}
 	applied := s.machine.View.Index
 	s.barriers.ready = slices.DeleteFunc(s.barriers.ready, func(rd *readRound) bool {
 		if rd.index > applied {

@@ -210,6 +210,10 @@ func (g *serverGroup) applyEffects(n *node) (progress bool) {
 	if e.Snapshot != nil {
 		n.snapshotTasks = append(n.snapshotTasks, e.Snapshot)
 	}
+	if e.Hash != nil {
+		n.Hashed(g.now, e.Hash, e.Hash.View.Hash())
+		progress = true
+	}
 	for _, wake := range e.Wake {
 		wake()
 	}

@@ -49,6 +49,8 @@
 //
 //   - bootstrap.go: forming a new cluster
 //   - recovery.go: recovering a cluster that has lost its quorum
+//   - divergence.go, checksum.go, statecheck.go: detecting that replicas differ
+//   - commitmark.go: resuming from the disk, and detecting that the log was cut
 //   - snapshot.go, loadsnapshot.go: saving and loading snapshots
 //   - upgrade.go: running servers of different releases together
 //   - transfer.go, shutdown.go, leave.go: transferring leadership, shutting down, and
@@ -72,6 +74,8 @@
 //   - A Barrier succeeds only through a request to the leader that was sent after
 //     Barrier was called (thesis 6.4).
 //   - No Barrier succeeds, even for a stale read, while the age of the View is unknown.
+//   - A follower takes no entries and no read index from a leader until it has compared
+//     their logs, unless that leader is too old to compare them.
 //   - Only the leader writes the catalog's serfHealth checks. It writes them through
 //     the log, and only while its View is current.
 //   - Neither the autopilot nor an operator can remove a voter unless a quorum of the

@@ -19,6 +19,9 @@ type PeerBody struct {
 	Forward *Forward
 	Reply   *Reply
 	Report  *Report
+
+	Check      *CheckRequest
+	CheckReply *CheckReply
 }
 
 // PeerMessage is a message to another server. Addr is the last known address.
@@ -30,10 +33,12 @@ type PeerMessage struct {
 
 // The first byte of an encoded PeerBody.
 const (
-	peerRaft    = 1
-	peerForward = 2
-	peerReply   = 3
-	peerReport  = 4
+	peerRaft       = 1
+	peerForward    = 2
+	peerReply      = 3
+	peerReport     = 4
+	peerCheck      = 5
+	peerCheckReply = 6
 )
 
 // MaxPeerMessage is the maximum size of an encoded PeerBody, in bytes.
@@ -55,6 +60,11 @@ var errChecksum = errors.New("server: message corrupted in transit: checksum mis
 //	forward: | sum u32 | 2 | id uvarint | command                                       |
 //	reply:   | sum u32 | 3 | id uvarint | code | index uvarint | ok | error str | data   |
 //	report:  | sum u32 | 4 | cluster, term, last index, last term: uvarints | 3 flags   |
+//	check:   | sum u32 | 5 | common | verdict | index uvarint | flag                     |
+//	checked: | sum u32 | 6 | common | index, term, log sum: uvarints | 2 lists of IDs    |
+//
+// The common part of the last two is a version byte and nine uvarints: the fields of
+// CheckHeader, LogRange and StateHash.
 func AppendPeer(dst []byte, b PeerBody) []byte {
 	start := len(dst)
 	dst = appendBody(append(dst, 0, 0, 0, 0), b)
@@ -77,6 +87,10 @@ func appendBody(dst []byte, b PeerBody) []byte {
 		return wire.AppendBytes(dst, r.Result.Data)
 	case b.Report != nil:
 		return b.Report.append(append(dst, peerReport))
+	case b.Check != nil:
+		return b.Check.append(append(dst, peerCheck))
+	case b.CheckReply != nil:
+		return b.CheckReply.append(append(dst, peerCheckReply))
 	}
 	panic("server: cannot encode a peer message without a body")
 }
@@ -116,6 +130,10 @@ func DecodePeer(b []byte) (PeerBody, error) {
 		return PeerBody{Reply: p}, r.Close()
 	case peerReport:
 		return PeerBody{Report: readReport(r)}, r.Close()
+	case peerCheck:
+		return PeerBody{Check: readCheckRequest(r)}, r.Close()
+	case peerCheckReply:
+		return PeerBody{CheckReply: readCheckReply(r)}, r.Close()
 	default:
 		r.Fail(fmt.Errorf("%w: message of kind %d", wire.ErrNewer, kind))
 		return PeerBody{}, r.Err()
@@ -135,6 +153,9 @@ func (b PeerBody) isOptional() bool {
 func (s *Server) send(to raft.NodeID, b PeerBody) {
 	if b.isOptional() && s.isBelowLevel(to, state.FirstLevel+1) {
 		return // the first release closes the connection on an unknown message
+	}
+	if (b.Check != nil || b.CheckReply != nil) && s.cfg.Level < comparisonLevel {
+		return
 	}
 	s.out.Peers = append(s.out.Peers, PeerMessage{To: to, Addr: s.addrOf(to), Body: b})
 }

@@ -20,6 +20,7 @@ type Effects struct {
 	SnapshotParts []raft.SnapshotPart // store these chunks of the leader's snapshot next to the log
 	SnapshotReads []raft.SnapshotRead // read these from the newest snapshot, then call SnapshotData
 	Snapshot      *SnapshotTask       // write a snapshot, then call SnapshotSaved
+	Hash          *HashTask           // hash a state, then call Hashed
 
 	Writes       []raft.Write  // persist these in order, then call Persisted
 	Loads        []*LoadTask   // load these saved states, then call Loaded
@@ -55,6 +56,8 @@ type Server struct {
 	backupLoad  *LoadTask // the most recent task that loads a backup
 	coordinates coordinateBuffer
 	freshness   freshness
+	divergence  divergence
+	logWasCut   bool           // the log lacks the entry of Config.CommitMark, and has not caught up
 	shutdown    *shutdownState // nil unless PrepareShutdown was called
 	leaving     *leaveState    // nil unless LeaveCluster was called
 
@@ -111,6 +114,7 @@ func New(now time.Duration, cfg Config, stored raft.Stored, snapshot *state.View
 		writes:      newWrites(forwardID(cfg.Rand.Uint64() >> 1)),
 		barriers:    barriers{rounds: map[raft.ReadID]*readRound{}},
 		duties:      newDuties(),
+		divergence:  divergence{reports: map[raft.NodeID]*CheckRequest{}},
 		coordinates: coordinateBuffer{pending: map[string]coordinate.Coordinate{}},
 	}
 	s.machine.Level = cfg.Level
@@ -133,6 +137,7 @@ func New(now time.Duration, cfg Config, stored raft.Stored, snapshot *state.View
 
 func (s *Server) startRaft(now time.Duration, stored raft.Stored) (err error) {
 	s.view.Store(s.machine.View)
+	stored.Incomplete = s.cfg.CommitMark.provesCut(stored)
 	s.raft, err = raft.New(now, s.raftConfig(), stored)
 	if err != nil {
 		return fmt.Errorf("server: raft: %w", err)
@@ -174,7 +179,7 @@ func (s *Server) Deadline() time.Duration {
 	if at, ok := s.barriers.nextExpiry(); ok {
 		d = min(d, at)
 	}
-	if at, ok := s.barriers.nextRound(); ok && s.usableLeader() != "" {
+	if at, ok := s.barriers.nextRound(); ok && s.mayStartReads() {
 		d = min(d, at)
 	}
 	if at, ok := s.coordinates.deadline(); ok {
@@ -210,16 +215,17 @@ func (s *Server) ReceivePeer(now time.Duration, from raft.NodeID, b PeerBody) {
 	case b.Raft != nil && s.threatensRecoveredLeader(b.Raft):
 		s.warnRejected(now, swim.Member{ID: string(from), Name: s.nameOf(from), Addr: s.addrOf(from)}, "runs an older release and has a log from before the recovery; stop it and remove its raft directory")
 	case b.Raft != nil:
-		s.raft.Receive(now, *b.Raft)
-		if s.raft.Leader() == from {
-			s.freshness.observe(now, s.raft.Term(), b.Raft.Body)
-		}
+		s.receiveRaft(now, b.Raft)
 	case b.Forward != nil:
 		s.receiveForward(now, from, b.Forward)
 	case b.Reply != nil:
 		s.receiveReply(now, from, b.Reply)
 	case b.Report != nil:
 		s.receiveReport(now, from, b.Report)
+	case b.Check != nil:
+		s.receiveCheckRequest(now, from, b.Check)
+	case b.CheckReply != nil:
+		s.receiveCheckReply(now, from, b.CheckReply)
 	}
 }
 
@@ -253,6 +259,7 @@ func (s *Server) runUntilIdle(now time.Duration) {
 		s.runRecovery(now)
 		s.updateAbstention(now)
 		s.checkLeadership(now)
+		s.runChecks(now)
 		s.finishTransfers()
 		s.advanceShutdown(now)
 		s.advanceLeave(now)
@@ -308,6 +315,12 @@ func (s *Server) apply(now time.Duration, entries []raft.Entry) {
 		s.loading.backlog = append(s.loading.backlog, entries...)
 		return
 	}
+	if n := s.divergence.hashes.entriesBeforeHash(entries); n < len(entries) {
+		if s.apply(now, entries[:n:n]); s.out.Fatal == nil {
+			s.apply(now, entries[n:])
+		}
+		return
+	}
 	oldLevel := s.machine.View.Level
 	batch := entries[:min(len(entries), maxApplyBatch)]
 	s.stopwatches.Apply.set(true)
@@ -334,6 +347,7 @@ func (s *Server) apply(now time.Duration, entries []raft.Entry) {
 		s.out.Wake = append(s.out.Wake, old.WakeKeyWaiters)
 	}
 	s.machine.ReplacedKV = nil
+	s.maybeHash(now)
 	s.loadBackup(now)
 	if len(results) < len(entries) { // even an empty slice would keep the compacted log in memory
 		s.loading.backlog = entries[len(results):]
@@ -367,6 +381,7 @@ func (s *Server) checkLeadership(now time.Duration) {
 			s.redispatch(now)
 		}
 		if l.role == raft.Leader && s.lastLeadership.role != raft.Leader {
+			s.divergence.startLeading(now)
 			s.duties.reset(now)
 		}
 		s.lastLeadership = l
@@ -395,10 +410,15 @@ func (s *Server) publishFreshness(now time.Duration) {
 	if s.machine.View.Term < uint64(s.raft.Term()) {
 		lease = 0 // entries acknowledged by earlier leaders may not be applied yet
 	}
+	if s.divergence.stopped {
+		lease = 0
+	}
 	s.leaseUntil.Store(int64(lease))
 	if s.Current(now) {
 		s.freshness.currentAt.Store(int64(now))
 	}
 	s.updateViewAge(now)
+	s.logWasCut = s.logWasCut && s.raft.Newcomer()
 	s.publishStatus(now)
+	s.publishSettled()
 }

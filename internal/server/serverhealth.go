@@ -79,7 +79,8 @@ type healthRecord struct {
 // A server is healthy if it is alive in gossip, it has responded to the leader within
 // LastContactThreshold or two heartbeat intervals, and its log is not too far behind. A
 // server that has lost part of its log must first receive all of it again, because it
-// may be unable to vote until then.
+// may be unable to vote until then. A server whose data differs from the leader's is
+// not healthy.
 func (s *Server) health(now time.Duration) Health {
 	c, peers, last := s.raft.Config(), s.raft.Peers(), s.raft.LastIndex()
 	h := Health{Healthy: true, Servers: make([]ServerHealth, 0, len(c.Voters)+len(c.Learners))}
@@ -97,7 +98,7 @@ func (s *Server) health(now time.Duration) Health {
 				sh.LastTerm = s.raft.Term() // it accepts this leader's entries only in this term
 			}
 		}
-		sh.Healthy = sh.Leader || caughtUp && s.isHealthy(sh, s.raft.Committed())
+		sh.Healthy = sh.Leader || caughtUp && !s.hasDiverged(p.ID) && s.isHealthy(sh, s.raft.Committed())
 		sh.StableFor = now - s.recordHealth(now, sh).since
 		h.Healthy = h.Healthy && sh.Healthy
 		h.Servers = append(h.Servers, sh)

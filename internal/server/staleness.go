@@ -2,7 +2,6 @@ package server
 
 import (
 	"math"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -34,6 +33,8 @@ type freshness struct {
 	currentAt atomic.Int64 // nanoseconds, or never
 	resumed   atomic.Bool  // the View restored from disk is being served
 	ageKnown  bool         // currentAt was known at the last updateViewAge
+
+	settled atomic.Pointer[raft.Position] // see publishSettled
 
 	// The next three fields describe the message whose commit index has not been
 	// applied yet. Newer messages do not replace it, because under constant writes the
@@ -82,43 +83,6 @@ func (f *freshness) age(now time.Duration) time.Duration {
 	return max(0, now-time.Duration(at))
 }
 
-// A CommitMark records that an entry is committed. Raft does not persist its commit
-// index, so without a mark a restarted server could not apply any entries until it had
-// a leader.
-type CommitMark struct {
-	Cluster raft.ClusterID
-	raft.Position
-	Age time.Duration // how long ago the state at this entry was current; negative if unknown
-}
-
-// CommitMark returns the latest mark, or the zero value if there is none. The driver
-// may persist it periodically. CommitMark may be called from any goroutine.
-func (s *Server) CommitMark(now time.Duration) CommitMark {
-	age, v, st := s.LastContact(now), s.View(), s.Status() // read in this order, so that v is no older than age
-	if age == UnknownAge || v.Term != uint64(st.Term) {
-		return CommitMark{}
-	}
-	return CommitMark{st.Cluster, raft.Position{Index: raft.Index(v.Index), Term: st.Term}, age}
-}
-
-// resumeFromDisk applies the log up to Config.CommitMark. If no command follows the
-// mark, the resulting state contains every write that this server ever acknowledged, so
-// the server may serve stale reads from it. Otherwise a read could miss an acknowledged
-// write that is on this server's disk.
-//
-// Before it serves that state, the server waits for a leader to appear, because a
-// leader has newer data.
-func (s *Server) resumeFromDisk(now time.Duration, stored raft.Stored) {
-	m := s.cfg.CommitMark
-	if m.Cluster != stored.Hard.Cluster || m.Index == 0 || !s.raft.RestoreCommit(m.Position) {
-		return
-	}
-	hasLaterCommands := slices.ContainsFunc(stored.Entries, func(e raft.Entry) bool { return e.Index > m.Index && e.Kind == raft.EntryCommand })
-	if !hasLaterCommands && m.Age >= 0 && m.Index >= stored.Snapshot.Index && !stored.Hard.Newcomer() {
-		s.freshness.diskIndex, s.freshness.diskCurrentAt, s.freshness.resumeAt = m.Index, now-m.Age, now+s.startupElectionWait()
-	}
-}
-
 // Resumed reports whether the server is serving the View restored from disk; see
 // state.ConfirmAbsence. It may be called from any goroutine.
 func (s *Server) Resumed() bool { return s.freshness.resumed.Load() }
@@ -131,7 +95,7 @@ func (s *Server) updateViewAge(now time.Duration) {
 		f.resumeAt = 0
 	}
 	switch {
-	case s.missedRecovery():
+	case s.missedRecovery(), s.divergence.suspect():
 		f.currentAt.Store(never)
 	case f.currentAt.Load() != never:
 		f.diskIndex = 0

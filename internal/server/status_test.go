@@ -15,7 +15,8 @@ import (
 func TestStatusReportsConfigurationReplacedAtSameIndex(t *testing.T) {
 	gossip := swim.DefaultLAN()
 	gossip.Addr = netip.MustParseAddrPort("10.0.0.1:8301")
-	s, err := New(0, Config{ID: "a", Name: "a", Datacenter: "dc1", Gossip: gossip, Rand: rand.New(rand.NewPCG(1, 1))},
+	s, err := New(0, Config{ID: "a", Name: "a", Datacenter: "dc1", Gossip: gossip, Rand: rand.New(rand.NewPCG(1, 1)),
+		Level: comparisonLevel - 1}, // the leaders of this test compare no logs
 		raft.Stored{Hard: raft.HardState{Cluster: 1, Term: 1}}, nil) // with an empty disk it would query its peers first
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,11 @@ import (
 	"praetor/internal/lib/wire"
 )
 
+// HashVersion identifies the function that Hash computes. Servers compare hashes only if
+// their versions are equal. Raise it whenever the same log could yield another hash than
+// in the last release, or a rolling upgrade will stop healthy servers.
+const HashVersion = 1
+
 // Hash returns a digest of the replicated state. Two servers that applied the same log
 // have the same hash, even if one of them started from a snapshot. It takes time
 // proportional to the size of the state.

@@ -234,8 +234,15 @@ func (p *process) applyEffects() {
 		for _, wake := range e.Wake {
 			wake()
 		}
+		if e.Hash != nil {
+			p.hashState(e.Hash)
+		}
 	}
 	for _, m := range e.Peers {
+		if isComparison(m.Body) {
+			p.sendComparison(m)
+			continue
+		}
 		w.check.Sends(p, m)
 		p.sendPeer(m)
 	}
