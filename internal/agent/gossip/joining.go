@@ -15,6 +15,7 @@ import (
 	"praetor/internal/agent/loop"
 	"praetor/internal/datadir"
 	"praetor/internal/driver/join"
+	"praetor/internal/roster"
 	"praetor/swim"
 )
 
@@ -22,6 +23,20 @@ import (
 type knownMembers struct {
 	Left  bool // the agent left gracefully, so it does not rejoin automatically
 	Addrs []netip.AddrPort
+	// NoServers means that no other server was a member, not even a failed one. Older
+	// releases omit it.
+	NoServers bool `json:",omitempty"`
+}
+
+// knownMembers returns what the agent should remember about the current members.
+func (p *Pool) knownMembers() knownMembers {
+	members := p.Members()
+	isOtherServer := func(m swim.Member) bool {
+		return m.Name != p.self.Name && !m.State.Gone() && roster.ParseAgent(m).Server
+	}
+	return knownMembers{
+		Addrs: join.AddrsToPersist(members, p.self.Name), NoServers: !slices.ContainsFunc(members, isOtherServer),
+	}
 }
 
 // readKnownMembers returns the stored members, or none.
@@ -44,8 +59,8 @@ func (p *Pool) persistMembers(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		k := knownMembers{Addrs: join.AddrsToPersist(p.Members(), p.self.Name)}
-		if len(k.Addrs) == 0 || slices.Equal(k.Addrs, last.Addrs) {
+		k := p.knownMembers()
+		if len(k.Addrs) == 0 || slices.Equal(k.Addrs, last.Addrs) && k.NoServers == last.NoServers {
 			continue // without other members, the old file is more useful than an empty one
 		}
 		if err := p.saveMembers(k); err != nil {
@@ -95,14 +110,18 @@ func (p *Pool) targets() []string {
 
 // JoinCluster joins the pool through some of the targets, retrying until one responds.
 // It then keeps looking for members that have formed a separate pool. It calls
-// onContacted once every target that it contacted has responded, or if there are no
-// targets. It returns an error if it gives up.
+// onContacted, possibly more than once, when every contacted target that may be a server
+// has responded, or if there are no targets. It returns an error if it gives up.
 func (p *Pool) JoinCluster(ctx context.Context, onContacted func()) error {
 	targets := p.targets()
+	noServers := readKnownMembers(p.join.Dir, p.join.File).NoServers
+	mayBeServer := func(target string) bool { return !noServers || slices.Contains(p.join.Targets, target) }
 	var wait time.Duration
 	for attempt := 1; len(targets) > 0; attempt++ {
-		n, err := p.joinAny(ctx, targets)
-		if err == nil {
+		n, failed, err := p.joinAny(ctx, targets)
+		var conflict *swim.ConflictError
+		rejected := errors.As(err, &conflict)
+		if !rejected && !slices.ContainsFunc(failed, mayBeServer) {
 			onContacted()
 		}
 		if n > 0 || err == nil { // n == 0 without an error means that this agent is the only target
@@ -111,8 +130,7 @@ func (p *Pool) JoinCluster(ctx context.Context, onContacted func()) error {
 			return nil
 		}
 		msg := "agent: no join target responded; retrying"
-		var conflict *swim.ConflictError
-		if errors.As(err, &conflict) {
+		if rejected {
 			msg = "agent: join was rejected; retrying"
 			err = fmt.Errorf("%w; %s", err, conflictAdvice(conflict))
 			if conflict.ID == p.self.ID { // another agent runs on a copy of this data directory
@@ -183,29 +201,33 @@ func (p *Pool) missingAddrs(ctx context.Context, targets []string, aliases map[n
 }
 
 // joinAny contacts the targets in turn until enough of them have accepted this agent.
-// It returns the number that did, and the errors from the others.
-func (p *Pool) joinAny(ctx context.Context, targets []string) (n int, err error) {
+// It returns the number that did, and the others with their errors.
+func (p *Pool) joinAny(ctx context.Context, targets []string) (n int, failed []string, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	results := make(chan error, len(targets))
+	type result struct {
+		target string
+		err    error
+	}
+	results := make(chan result, len(targets))
 	var errs []error
 	round := join.Round{Targets: len(targets), Required: p.join.RequiredPeers}
 	for !round.Done() {
 		var stagger <-chan time.Time
 		if i, ok := round.Next(); ok {
-			go func() { results <- p.joinOne(ctx, targets[i]) }()
+			go func() { results <- result{targets[i], p.joinOne(ctx, targets[i])} }()
 			stagger = time.After(join.StaggerDelay)
 		}
 		select {
-		case err := <-results:
-			round.RecordResult(err == nil)
-			if !errors.Is(err, errSelf) {
-				errs = append(errs, err)
+		case r := <-results:
+			round.RecordResult(r.err == nil)
+			if r.err != nil && !errors.Is(r.err, errSelf) {
+				failed, errs = append(failed, r.target), append(errs, r.err)
 			}
 		case <-stagger:
 		}
 	}
-	return round.Joined, errors.Join(errs...)
+	return round.Joined, failed, errors.Join(errs...)
 }
 
 // errSelf means that a join target is this agent. This is common, because the servers

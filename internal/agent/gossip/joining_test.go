@@ -11,6 +11,7 @@ import (
 	"praetor/internal/agent/loop"
 	"praetor/internal/datadir"
 	"praetor/internal/dev/loopback"
+	"praetor/internal/roster"
 	"praetor/swim"
 )
 
@@ -84,11 +85,45 @@ func TestJoinTriesAllAddressesOfHost(t *testing.T) {
 		}
 		return nil, errors.New("no such host")
 	}
-	if n, err := p.joinAny(t.Context(), []string{"itself", "unknown", "servers"}); n != 1 || err == nil {
+	if n, _, err := p.joinAny(t.Context(), []string{"itself", "unknown", "servers"}); n != 1 || err == nil {
 		t.Errorf("joinAny() = %d, %v; want 1 and an error for the unknown host", n, err)
 	}
 	if n := len(p.Members()); n != 2 {
 		t.Errorf("got %d members, want 2", n)
+	}
+}
+
+// A server without a log bootstraps once onContacted is called. It must wait for any
+// target that may hold the cluster's data, but not for a former client.
+func TestJoinWaitsOnlyForPossibleServers(t *testing.T) {
+	down := netip.MustParseAddrPort("10.0.0.9:8301")
+	server := map[string]string{roster.TagRole: roster.RoleServer}
+	for _, c := range []struct {
+		name       string
+		members    []swim.Member // in addition to a client that is now down
+		configured []string
+		want       bool
+	}{
+		{"only a client", nil, nil, true},
+		{"a server that left", []swim.Member{{Name: "s", Tags: server, State: swim.Left}}, nil, true},
+		{"a server", []swim.Member{{Name: "s", Tags: server, Addr: down}}, nil, false},
+		{"a failed server", []swim.Member{{Name: "s", Tags: server, State: swim.Dead}}, nil, false},
+		{"a configured target", nil, []string{"10.0.0.8"}, false},
+	} {
+		before := &Pool{join: Join{Dir: tempDir(t), File: datadir.MembersLAN}}
+		members := append(c.members, swim.Member{Name: "client", Addr: down})
+		before.members.Store(&members)
+		if err := before.saveMembers(before.knownMembers()); err != nil {
+			t.Fatal(err)
+		}
+		after := &Pool{Loop: loop.New(loop.Clock{}), log: slog.New(slog.DiscardHandler), join: before.join}
+		after.join.Targets, after.join.RequiredPeers, after.join.MaxAttempts = c.configured, 8, 1
+		after.members.Store(new([]swim.Member))
+		close(after.Loop.Done) // makes every join fail
+		contacted := false
+		if err := after.JoinCluster(t.Context(), func() { contacted = true }); err == nil || contacted != c.want {
+			t.Errorf("%s: JoinCluster() = %v, contacted %t; want an error and %t", c.name, err, contacted, c.want)
+		}
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 
 	"praetor/internal/agent/loop"
 	"praetor/internal/datadir"
-	"praetor/internal/driver/join"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/metric"
 	"praetor/swim"
@@ -271,7 +270,8 @@ func (p *Pool) handleStreamReply(id swim.StreamID, b []byte, err error) {
 // agent has left.
 func (p *Pool) Leave(ctx context.Context) error {
 	if p.join.Dir != nil {
-		k := knownMembers{Left: true, Addrs: join.AddrsToPersist(p.Members(), p.self.Name)}
+		k := p.knownMembers()
+		k.Left = true
 		if err := p.saveMembers(k); err != nil {
 			p.log.Warn("agent: failed to record that this agent has left", "error", err)
 		}
