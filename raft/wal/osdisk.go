@@ -1,11 +1,13 @@
 package wal
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 // A Directory is a [Disk] backed by an operating system directory.
@@ -113,6 +115,21 @@ func (d *Directory) SyncDir() error { return d.dir.Sync() }
 // osFile is a file in a Directory.
 type osFile struct{ *os.File }
 
+// withFinalName removes the temporary suffix from the file name in err. An os.File reports
+// the name under which it was opened, but the log renames a new file and keeps writing it.
+func withFinalName(err error) error {
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		e.Path = strings.TrimSuffix(e.Path, tempSuffix)
+	}
+	return err
+}
+
+// WriteAt writes b at the offset.
+func (f osFile) WriteAt(b []byte, offset int64) (int, error) {
+	n, err := f.File.WriteAt(b, offset)
+	return n, withFinalName(err)
+}
+
 // Size returns the file's size in bytes.
 func (f osFile) Size() (int64, error) {
 	info, err := f.Stat()
@@ -128,11 +145,11 @@ func (f osFile) Preallocate(size int64) error {
 	if err != nil || current >= size {
 		return err
 	}
-	return allocate(f.File, current, size-current)
+	return withFinalName(allocate(f.File, current, size-current))
 }
 
 // Sync makes the file's bytes and its size durable.
-func (f osFile) Sync() error { return datasync(f.File) }
+func (f osFile) Sync() error { return withFinalName(datasync(f.File)) }
 
 // writeZeros extends the file by n zero bytes at the offset.
 func writeZeros(f *os.File, offset, n int64) error {

@@ -1,8 +1,10 @@
 package wal_test
 
 import (
+	"errors"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 
 	"praetor/raft/wal"
@@ -21,6 +23,23 @@ func osDisk(t testing.TB) *wal.Directory {
 
 func TestOSDiskConforms(t *testing.T) {
 	disktest.Test(t, func(t *testing.T) wal.Disk { return osDisk(t) })
+}
+
+func TestWriteErrorsNameTheRenamedFile(t *testing.T) {
+	d := osDisk(t)
+	f, err := d.Create("a.wal.tmp")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(d.Rename("a.wal.tmp", "a.wal"), f.Close()); err != nil {
+		t.Fatal(err)
+	}
+	_, err = f.WriteAt([]byte("x"), 0)
+	for _, err := range []error{err, f.Sync()} {
+		if err == nil || !strings.Contains(err.Error(), "a.wal:") {
+			t.Errorf("got %v, want an error that names a.wal", err)
+		}
+	}
 }
 
 func TestDirectoryCannotBeOpenedTwice(t *testing.T) {
