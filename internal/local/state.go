@@ -181,27 +181,12 @@ func (s *State) SetNode(node catalog.Node) {
 // AddService returns an error and changes nothing if the definition is invalid, a limit
 // is reached, or a check ID already belongs to another service or to the node.
 func (s *State) AddService(now time.Duration, def Service, replaceChecks bool) error {
-	def, _, err := def.Normalized()
+	def, err := s.AdmitService(def)
 	if err != nil {
 		return err
 	}
 	id := def.Spec.ID
-	newChecks := 0
-	for _, c := range def.Checks {
-		if s.checks[c.ID] == nil {
-			newChecks++
-		}
-		if err := s.checkIDAvailable(&c); err != nil {
-			return fmt.Errorf("service %q: %w", id, err)
-		}
-	}
 	svc := s.services[id]
-	switch {
-	case svc == nil && len(s.services) >= MaxServices:
-		return fmt.Errorf("service %q: this agent has reached its limit of %d services", id, MaxServices)
-	case len(s.checks)+newChecks > MaxChecks:
-		return fmt.Errorf("service %q: its checks would exceed this agent's limit of %d checks", id, MaxChecks)
-	}
 	if svc == nil {
 		svc = &service{}
 		s.services[id] = svc
@@ -263,37 +248,13 @@ func (s *State) RemoveService(now time.Duration, id string) error {
 	return nil
 }
 
-// checkIDAvailable returns an error if def's ID belongs to a check with a different
-// owner, because replacing that check would take it away from its service. A check may
-// change owners if both definitions come from files, since the files define each ID
-// only once.
-func (s *State) checkIDAvailable(def *Check) error {
-	c := s.liveCheck(def.ID)
-	if c == nil || c.def.ServiceID == def.ServiceID || c.def.Source == FromFile && def.Source == FromFile {
-		return nil
-	}
-	owner := "the node"
-	if c.def.ServiceID != "" {
-		owner = fmt.Sprintf("service %q", c.def.ServiceID)
-	}
-	return fmt.Errorf("check %q: %s already has a check with this ID; use a different ID", def.ID, owner)
-}
-
 // AddCheck adds a check, or changes an existing one, which keeps its status. It
 // fails if the definition is invalid, a limit is reached, or the ID is taken.
 // If the check's service does not exist, the error is an *UnknownError.
 func (s *State) AddCheck(now time.Duration, def Check) error {
-	def, _, err := def.Normalized()
-	if err == nil {
-		err = s.checkIDAvailable(&def)
-	}
-	switch {
-	case err != nil:
+	def, err := s.AdmitCheck(def)
+	if err != nil {
 		return err
-	case def.ServiceID != "" && s.liveService(def.ServiceID) == nil:
-		return fmt.Errorf("check %q: %w", def.ID, &UnknownError{What: "service", ID: def.ServiceID})
-	case s.checks[def.ID] == nil && len(s.checks) >= MaxChecks:
-		return fmt.Errorf("check %q: this agent has reached its limit of %d checks", def.ID, MaxChecks)
 	}
 	s.putCheck(now, def)
 	s.updateAliases(now)

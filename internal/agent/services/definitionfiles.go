@@ -1,10 +1,14 @@
 package services
 
 import (
+	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io/fs"
+	"slices"
 	"sync"
 	"time"
 
@@ -139,7 +143,66 @@ func (r *Registry) eachFile(dir datadir.File, f func(b []byte) error) error {
 	return nil
 }
 
-// saveFiles writes definitions registered over HTTP to the data directory.
+// storeAndApply stores definitions, and only then applies them, so that a request that
+// fails leaves nothing active. admit returns the error that apply would, without changing
+// anything. Both run on the loop. The caller must hold r.definitionMu.
+func (r *Registry) storeAndApply(ctx context.Context, files []datadir.Content,
+	admit func() error, apply func(now time.Duration) error) error {
+	if err := r.runOnLoop(ctx, func(time.Duration) error { return admit() }); err != nil {
+		return apiErr(err)
+	}
+	undo := r.backUp(files...)
+	err := r.saveFiles(files...)
+	if err == nil {
+		err = apiErr(r.runOnLoop(r.ctx, apply))
+	}
+	if err != nil {
+		undo()
+		return err
+	}
+	// In the meantime, the loop may have removed an earlier definition with the same ID,
+	// along with its files.
+	if slices.ContainsFunc(files, func(c datadir.Content) bool { return !r.dir.Has(c.File) }) {
+		return r.saveFiles(files...)
+	}
+	return nil
+}
+
+// removeAndApply is the counterpart of storeAndApply. It removes one definition's file,
+// and then calls apply on the loop.
+func (r *Registry) removeAndApply(dir datadir.File, id string, apply func(now time.Duration) error) error {
+	file := definitionFile(dir, id, nil)
+	undo := r.backUp(file)
+	if err := r.dir.Remove(file.File); err != nil {
+		undo()
+		return fmt.Errorf("remove definition: %w", err)
+	}
+	err := r.runOnLoop(r.ctx, apply)
+	if err != nil && r.unusable.has(id) { // otherwise the file was absent or obsolete
+		undo()
+	}
+	return apiErr(err)
+}
+
+// backUp returns a function that restores the files to their current state.
+func (r *Registry) backUp(files ...datadir.Content) (undo func()) {
+	var old []datadir.Content
+	var absent []datadir.File
+	for _, c := range files {
+		if b, err := r.dir.Read(c.File); err == nil {
+			old = append(old, datadir.Content{File: c.File, Data: b})
+		} else if errors.Is(err, fs.ErrNotExist) {
+			absent = append(absent, c.File)
+		}
+	}
+	slices.Reverse(absent) // a service must not outlive its checks
+	return func() {
+		if err := cmp.Or(r.dir.Remove(absent...), r.dir.WriteAll(old...)); err != nil {
+			r.log.Warn("agent: cannot undo a failed change on disk; it may take effect after a restart", "error", err)
+		}
+	}
+}
+
 func (r *Registry) saveFiles(files ...datadir.Content) error {
 	if err := r.dir.WriteAll(files...); err != nil {
 		return fmt.Errorf("save definition: %w", err)

@@ -79,20 +79,21 @@ func (r *Registry) RegisterService(ctx context.Context, def api.ServiceDefinitio
 	r.definitionMu.Lock()
 	defer r.definitionMu.Unlock()
 	var removed []string
-	err = r.runOnLoop(ctx, func(now time.Duration) error {
+	admit := func() error { _, err := r.state.AdmitService(d); return err }
+	err = r.storeAndApply(ctx, files, admit, func(now time.Duration) error {
 		err := r.state.AddService(now, d, replaceChecks)
 		removed = r.state.TakeRemovedChecks()
 		return err
 	})
 	if err != nil {
-		return apiErr(err)
+		return err
 	}
 	for _, w := range warnings {
 		r.log.Warn("agent: " + w)
 	}
 	r.log.Debug("agent: registered a service", "service", cmp.Or(def.ID, def.Name))
 	r.removeFiles(datadir.Checks, removed...)
-	return r.saveFiles(files...)
+	return nil
 }
 
 // DeregisterService implements api.Registry.
@@ -101,7 +102,7 @@ func (r *Registry) DeregisterService(ctx context.Context, id string) error {
 	r.definitionMu.Lock()
 	defer r.definitionMu.Unlock()
 	var removed []string
-	err := r.runOnLoop(ctx, func(now time.Duration) error {
+	err := r.removeAndApply(datadir.Services, id, func(now time.Duration) error {
 		err := r.state.RemoveService(now, id)
 		removed = r.state.TakeRemovedChecks()
 		return err
@@ -109,7 +110,7 @@ func (r *Registry) DeregisterService(ctx context.Context, id string) error {
 	if err == nil {
 		r.removeServiceFiles(id, removed)
 	}
-	return apiErr(err)
+	return err
 }
 
 // RegisterCheck implements api.Registry.
@@ -129,10 +130,20 @@ func (r *Registry) RegisterCheck(ctx context.Context, def api.CheckDefinition) e
 	defer r.awaitCatalog(ctx, d.ServiceID)
 	r.definitionMu.Lock()
 	defer r.definitionMu.Unlock()
-	if err := r.runOnLoop(ctx, func(now time.Duration) error { return r.state.AddCheck(now, d) }); err != nil {
-		return apiErr(err)
+	return r.addCheck(ctx, d, definitionFile(datadir.Checks, d.ID, b))
+}
+
+// addCheck stores a check in file and adds it. The caller must hold r.definitionMu.
+func (r *Registry) addCheck(ctx context.Context, d local.Check, file datadir.Content) error {
+	admit := func() error {
+		_, err := r.state.AdmitCheck(d)
+		if unknown, ok := errors.AsType[*local.UnknownError](err); ok && local.IsMaintenance(d.ID) {
+			return unknown // the request names the service, not the check
+		}
+		return err
 	}
-	return r.saveFiles(definitionFile(datadir.Checks, d.ID, b))
+	return r.storeAndApply(ctx, []datadir.Content{file}, admit,
+		func(now time.Duration) error { return r.state.AddCheck(now, d) })
 }
 
 // checkScriptsAllowed rejects script checks registered over HTTP unless the
@@ -150,7 +161,7 @@ func (r *Registry) DeregisterCheck(ctx context.Context, id string) error {
 	r.definitionMu.Lock()
 	defer r.definitionMu.Unlock()
 	var removed []string
-	err := r.runOnLoop(ctx, func(now time.Duration) error {
+	err := r.removeAndApply(datadir.Checks, id, func(now time.Duration) error {
 		err := r.state.RemoveCheck(now, id)
 		removed = r.state.TakeRemovedChecks()
 		return err
@@ -158,7 +169,7 @@ func (r *Registry) DeregisterCheck(ctx context.Context, id string) error {
 	if err == nil {
 		r.removeFiles(datadir.Checks, removed...)
 	}
-	return apiErr(err)
+	return err
 }
 
 // UpdateTTL implements api.Registry.
@@ -177,21 +188,18 @@ func (r *Registry) Maintenance(ctx context.Context, service string, on bool, rea
 	defer r.awaitCatalog(ctx, service)
 	r.definitionMu.Lock()
 	defer r.definitionMu.Unlock()
-	err = r.runOnLoop(ctx, func(now time.Duration) error {
-		if err := r.state.SetMaintenance(now, service, on, reason); err != nil || !on {
-			return err
-		}
-		return r.state.AddCheck(now, check) // records the check's token
-	})
+	if on {
+		err = r.addCheck(ctx, check, definitionFile(datadir.Maintenance, service, b))
+	} else {
+		err = r.removeAndApply(datadir.Maintenance, service, func(now time.Duration) error {
+			return r.state.SetMaintenance(now, service, false, reason)
+		})
+	}
 	if err != nil {
-		return apiErr(err)
+		return err
 	}
 	r.log.Info("agent: maintenance mode changed", "enabled", on, "service", cmp.Or(service, "(the whole node)"), "reason", reason)
-	if !on {
-		r.removeFiles(datadir.Maintenance, service)
-		return nil
-	}
-	return r.saveFiles(definitionFile(datadir.Maintenance, service, b))
+	return nil
 }
 
 // services returns the services as they should appear in the catalog.
