@@ -85,6 +85,8 @@ func showLog(c *invocation, r *agent.Recovery) {
 		note := "will be removed"
 		if p.ID == r.ID {
 			note = "this server"
+		} else if r.ID == "" {
+			note = "may be this server; node-id is missing or unusable"
 		}
 		rows = append(rows, []string{string(p.ID), p.Addr, note})
 	}
@@ -92,6 +94,9 @@ func showLog(c *invocation, r *agent.Recovery) {
 }
 
 func recoverAsSoleVoter(c *invocation, r *agent.Recovery, confirmed bool) error {
+	if err := r.CheckID(); err != nil {
+		return err
+	}
 	if !confirmed {
 		fmt.Fprint(c.stdout, "Make this server a single-server cluster? Type yes: ")
 		line, _ := bufio.NewReader(c.stdin).ReadString('\n')

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -66,4 +67,29 @@ func TestRecoverFromOneSurvivingServer(t *testing.T) {
 		t.Fatalf("restoring the -save output: exit %d: %s", code, stderr)
 	}
 	survivor.mustDo(200, "GET", "/v1/kv/precious", "")
+}
+
+// The log of a last survivor is valuable even if its node-id file is lost.
+func TestRecoverWithoutNodeID(t *testing.T) {
+	t.Parallel()
+	p, dir := stoppedServerWithData(t)
+	file := filepath.Join(dir, "node-id")
+	text, err := os.ReadFile(file)
+	if err = errors.Join(err, os.Remove(file)); err != nil {
+		t.Fatal(err)
+	}
+	id := strings.TrimSpace(string(text))
+	for _, c := range []struct {
+		flag, want string
+		code       int
+	}{
+		{"-show", "may be this server", 0},
+		{"-save=" + filepath.Join(t.TempDir(), "left.snap"), "Saved and verified", 0},
+		{"-yes", "the log belongs to " + id + " at " + p.ip, 1},
+	} {
+		stdout, stderr, code := runCLI(t, "operator", "raft", "recover", "-data-dir="+dir, c.flag)
+		if out := stdout + stderr; code != c.code || !strings.Contains(out, c.want) || strings.Contains(out, "wipe") {
+			t.Errorf("%s: exit %d, want %d and %q: %s", c.flag, code, c.code, c.want, out)
+		}
+	}
 }

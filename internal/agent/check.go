@@ -18,7 +18,7 @@ import (
 // agent's identity, keys, certificates and tokens. Start and Check both call it, so all
 // configuration validation belongs here or in package config.
 func (a *Agent) prepare() (err error) {
-	if a.nodeID, err = nodeID(a.data, a.cfg.Node.ID, a.cfg.Server.Enabled, a.opts.Rand); err != nil {
+	if a.nodeID, err = a.loadNodeID(); err != nil {
 		return err
 	}
 	if a.gossipGuard, err = gossip.NewGuard(a.encryptionConfig(a.cfg.Node.Datacenter), a.log); err != nil {
@@ -51,8 +51,8 @@ func (a *Agent) checkSockets() error {
 }
 
 // Check returns the error that Start would return for cfg, and logs the same warnings.
-// It opens no ports, takes no locks and writes nothing, so it is safe to call while an
-// agent is using the same data directory. It does not open the Raft log.
+// It opens no ports and writes nothing, so it is safe to call while an agent is using the
+// same data directory. It reads and locks the Raft log only if the node ID is lost.
 func Check(cfg *config.Config, log *slog.Logger) (err error) {
 	a := &Agent{cfg: cfg, log: log}
 	a.opts.setDefaults()

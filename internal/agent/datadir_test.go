@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"praetor/internal/agent/config"
 	"praetor/internal/datadir"
-	"praetor/internal/lib/entropy"
 )
 
 // Storing the node ID must be skipped if it is unchanged, so that an agent can restart
@@ -20,10 +20,13 @@ func TestUnchangedNodeIDIsNotRewritten(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(d.Path(datadir.NodeID)+".tmp", "x"), 0o700); err != nil { // makes writes fail
 		t.Fatal(err)
 	}
-	if got, err := nodeID(d, id, false, entropy.Source{}); got != id || err != nil {
-		t.Errorf("nodeID() = %q, %v, want the stored ID", got, err)
+	a := &Agent{data: d, cfg: new(config.Config)}
+	a.cfg.Node.ID = id
+	if got, err := a.loadNodeID(); got != id || err != nil {
+		t.Errorf("loadNodeID() = %q, %v, want the stored ID", got, err)
 	}
-	if _, err := nodeID(d, "9"+id[1:], false, entropy.Source{}); err == nil {
-		t.Error("nodeID accepted a new ID that it could not store")
+	a.cfg.Node.ID = "9" + id[1:]
+	if _, err := a.loadNodeID(); err == nil {
+		t.Error("loadNodeID accepted a new ID that it could not store")
 	}
 }

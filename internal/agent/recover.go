@@ -15,7 +15,6 @@ import (
 	"praetor/internal/agent/telemetry"
 	"praetor/internal/datadir"
 	"praetor/internal/diagnosis"
-	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/shell"
 	"praetor/internal/lib/textfile"
 	"praetor/internal/server"
@@ -27,7 +26,7 @@ import (
 // Recovery gives an operator access to the log of a stopped server. It never
 // changes the log.
 type Recovery struct {
-	ID      raft.NodeID
+	ID      raft.NodeID        // "" if the node-id file is missing or unusable
 	Members raft.Configuration // the servers of the cluster, according to the log
 	Last    raft.Position      // position of the last log entry
 
@@ -51,10 +50,7 @@ func OpenRecovery(path string, fsys datadir.FS) (_ *Recovery, err error) {
 			r.Close()
 		}
 	}()
-	id, err := nodeID(r.data, "", true, entropy.Source{}) // never generates an ID, because the directory has a log
-	if err != nil {
-		return nil, err
-	}
+	id, _ := readNodeID(r.data) // only MakeSoleVoter needs it
 	if r.stored, r.snapshot, err = r.data.InspectLog(); err != nil {
 		return nil, err
 	}
@@ -66,10 +62,22 @@ func OpenRecovery(path string, fsys datadir.FS) (_ *Recovery, err error) {
 	return r, err
 }
 
+// CheckID returns an error that lists the candidates if the server's ID is unknown.
+func (r *Recovery) CheckID() error {
+	if r.ID != "" {
+		return nil
+	}
+	return fmt.Errorf("%s, and the log belongs to %s; write this server's ID into that file, and try again",
+		lostID(r.data), listServers(allServers(r.Members)))
+}
+
 // MakeSoleVoter arranges for this server to become its cluster's only voter the next
 // time it starts. It does so by writing a peers.json file, which is durable when
 // MakeSoleVoter returns.
 func (r *Recovery) MakeSoleVoter() error {
+	if err := r.CheckID(); err != nil {
+		return err
+	}
 	self, _ := r.Members.Peer(r.ID) // the log may not list this server; its address is not needed
 	b, err := json.Marshal([]peersFileEntry{{ID: string(r.ID), Address: self.Addr}})
 	if err != nil {

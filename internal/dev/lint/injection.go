@@ -19,7 +19,6 @@ var allowedBypasses = map[string][]string{
 	"internal/agent/agent.go":       {"network.System"},                                   // the default of Options.Network
 	"internal/agent/config/load.go": {"net.LookupHost"},                                   // the default of config.Environment
 	"api/api.go":                    {"entropy.Source{}"},                                 // the defaults of api.Config
-	"internal/agent/recover.go":     {"entropy.Source{}"},                                 // passed but never used
 	"dns/server.go":                 {"net.Listen", "net.ListenPacket", "network.System"}, // for a server outside an agent
 }
 
