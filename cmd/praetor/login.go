@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"praetor/internal/datadir"
 )
 
 var loginCommand = command{
@@ -63,7 +65,10 @@ func (o *loginOptions) login(ctx context.Context, c *invocation) error {
 	if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
 		return fmt.Errorf("-token-sink-file: %w", err)
 	}
-	return os.Rename(f.Name(), o.sinkFile)
+	if err := os.Rename(f.Name(), o.sinkFile); err != nil {
+		return err
+	}
+	return datadir.SyncParent(o.sinkFile)
 }
 
 var logoutCommand = command{

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"praetor/api/archive"
+	"praetor/internal/datadir"
 	"praetor/internal/state"
 )
 
@@ -126,6 +127,9 @@ func saveVerified(c *invocation, name string, save func(io.Writer) error) (err e
 		return err
 	}
 	if err := os.Rename(f.Name(), name); err != nil {
+		return err
+	}
+	if err := datadir.SyncParent(name); err != nil {
 		return err
 	}
 	p.stop()

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/pki"
+	"praetor/internal/datadir"
 )
 
 var tlsCACreateCommand = command{
@@ -239,7 +240,7 @@ func writeNewFile(name string, b []byte, mode os.FileMode) error {
 		return err
 	}
 	_, err = f.Write(b)
-	if err = cmp.Or(err, f.Close()); err != nil {
+	if err = cmp.Or(err, f.Sync(), f.Close(), datadir.SyncParent(name)); err != nil {
 		os.Remove(name)
 	}
 	return err

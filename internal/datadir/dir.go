@@ -92,9 +92,7 @@ func (d *Dir) Close() {
 	if d == nil {
 		return
 	}
-	if c, ok := d.logDisk.(io.Closer); ok {
-		c.Close()
-	}
+	d.CloseLog()
 	if d.lock != nil {
 		d.lock.Close()
 	}
@@ -183,7 +181,7 @@ func (d *Dir) HasLog() bool {
 // OpenLog opens the Raft log, or creates an empty one.
 func (d *Dir) OpenLog() (w *wal.WAL, stored raft.Stored, err error) {
 	var options wal.Options
-	if err = d.createSubdir(d.Path(Raft)); err == nil {
+	if err = cmp.Or(d.mkdir(d.Path(Raft)), d.syncCreation(d.Path(Raft))); err == nil {
 		d.logDisk, options, err = d.fs.OpenLog(d.Path(Raft), false)
 	}
 	if err == nil {
@@ -204,6 +202,14 @@ func (d *Dir) InspectLog() (stored raft.Stored, snapshot *wal.SnapshotReader, er
 		return stored, nil, fmt.Errorf("read the log in %s: %w", d.Path(Raft), err)
 	}
 	return stored, snapshot, nil
+}
+
+// CloseLog releases the directory that OpenLog or InspectLog has opened.
+func (d *Dir) CloseLog() {
+	if c, ok := d.logDisk.(io.Closer); ok {
+		c.Close()
+	}
+	d.logDisk = nil
 }
 
 // LogDisk returns the directory of the log that OpenLog or InspectLog has opened.

@@ -82,7 +82,7 @@ func (d *Dir) writeTemp(c Content) (changed bool, err error) {
 	if c.File == Peers { // written by a command, which may run as another user than the agent
 		mode = public
 	}
-	if err := d.createSubdir(filepath.Dir(path)); err != nil {
+	if err := d.mkdir(filepath.Dir(path)); err != nil {
 		return false, err
 	}
 	if old, err := d.fs.Mode(path); err == nil && old == mode {
@@ -135,7 +135,7 @@ func (d *Dir) changeInOrder(files []File, change func(i int, path string) (needs
 		dirty = dirty || needsSync
 		dir := filepath.Dir(d.Path(f))
 		if dirty && (i+1 == len(files) || filepath.Dir(d.Path(files[i+1])) != dir) {
-			if err := d.syncDir(dir); err != nil {
+			if err := cmp.Or(d.syncDir(dir), d.syncCreation(dir)); err != nil {
 				return err
 			}
 			dirty = false
@@ -159,29 +159,45 @@ func (d *Dir) createRoot(path string) error {
 	if err := d.fs.Mkdir(path); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	if err := d.syncDir(parent); !errors.Is(err, fs.ErrPermission) {
-		return err
+	return syncParent(d.fs, path)
+}
+
+// SyncParent makes the creation or renaming of a file outside a data directory durable.
+func SyncParent(path string) error { return syncParent(system{}, path) }
+
+// syncParent syncs the directory that contains path. It skips a directory that this user
+// may write but not read, because such a directory cannot be opened.
+func syncParent(fsys FS, path string) error {
+	if err := fsys.Sync(filepath.Dir(path)); !errors.Is(err, fs.ErrPermission) {
+		return ignoreUnsupported(err)
 	}
 	return nil
 }
 
-// createSubdir durably creates a subdirectory if necessary. On first use it syncs an
-// existing one too, because an earlier process may have crashed before doing so.
-func (d *Dir) createSubdir(path string) error {
+// mkdir creates a subdirectory if necessary. It is not durable until syncCreation.
+func (d *Dir) mkdir(path string) error {
 	if path == d.Path(Root) {
 		return nil
 	}
-	if err := d.fs.Mkdir(path); err == nil {
+	err := d.fs.Mkdir(path)
+	if err == nil {
 		d.durableDirs.Delete(path)
-	} else if !errors.Is(err, fs.ErrExist) {
+	} else if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	return err
+}
+
+// syncCreation makes a subdirectory's own entry durable. Each process does so once even
+// for an existing directory, because its creator may have crashed before syncing.
+func (d *Dir) syncCreation(path string) error {
+	if _, done := d.durableDirs.Load(path); done || path == d.Path(Root) {
+		return nil
+	}
+	if err := d.syncDir(d.path); err != nil {
 		return err
 	}
-	if _, ok := d.durableDirs.Load(path); !ok {
-		if err := d.syncDir(d.path); err != nil {
-			return err
-		}
-		d.durableDirs.Store(path, true)
-	}
+	d.durableDirs.Store(path, true)
 	return nil
 }
 
