@@ -40,14 +40,14 @@ var (
 	lockFile = declare(Kind{"lock", anyAgent, "a lock that keeps a second agent out", "empty",
 		Safe, "the agent creates it again"})
 	NodeID = declare(Kind{"node-id", anyAgent, "the node's ID", "a UUID",
-		Costly, "a client starts as a new node, and a server with a log needs its ID in node_id"})
+		Costly, "the agent starts as a new node, unless it has the log of a cluster"})
 
 	_ = declare(Kind{"raft/*.wal", server, "the Raft log, term and vote", "binary, version 1",
 		Unsafe, "the server loses acknowledged writes; only ever remove raft as a whole"})
 	_ = declare(Kind{"raft/*.snap", server, "the two newest snapshots of the state", "binary, version 1",
 		Unsafe, "the server may be unable to start; only ever remove raft as a whole"})
-	_ = declare(Kind{"raft/committed", server, "the last known commit position", "binary, version 1",
-		Safe, "the server waits for a leader before it serves stale reads"})
+	_ = declare(Kind{"raft/committed", server, "the last known commit position", "binary, version 1 or 2",
+		Safe, "the server needs a leader before it serves stale reads, and cannot tell if its log was cut"})
 	Peers = declare(Kind{"raft/peers.json", operator, "a request to recover from a loss of quorum", "Consul's JSON",
 		Costly, "the server starts without a recovery"})
 	PeersApplied = declare(Kind{"raft/peers.json.applied", server, "a recovery that was performed", "Consul's JSON",
@@ -120,9 +120,6 @@ func declare(k Kind) File {
 	kinds = append(kinds, k)
 	return File{k.Name, &k}
 }
-
-// Kinds returns the table of all files.
-func Kinds() []Kind { return slices.Clone(kinds) }
 
 // IsJSONFile reports whether name is a JSON file that belongs at the top level of a data
 // directory. Such a file could be mistaken for a configuration file.

@@ -22,7 +22,8 @@
 //
 // An agent is not deterministic, but tests must be able to inject faults into it. It
 // therefore opens sockets, resolves names and generates random numbers only through
-// agent.Options; see [CheckInjection].
+// agent.Options; see [CheckInjection]. It writes files only through package datadir; see
+// [CheckFileWrites].
 //
 // Every finding gives the file, the line, the rule and the remedy:
 //

@@ -121,7 +121,7 @@ func isModule(dir string) bool {
 func Check(sources []*Source) []Finding {
 	var out []Finding
 	for _, s := range sources {
-		out = slices.Concat(out, CheckImports(s), CheckCalls(s), CheckInjection(s), CheckStyle(s))
+		out = slices.Concat(out, CheckImports(s), CheckCalls(s), CheckInjection(s), CheckFileWrites(s), CheckStyle(s))
 	}
 	out = slices.Concat(out, CheckMapOrder(sources), CheckPackageComments(sources))
 	slices.SortFunc(out, func(a, b Finding) int {
