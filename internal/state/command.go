@@ -23,6 +23,7 @@ const (
 	kindACL       CommandKind = 7
 	kindStamped   CommandKind = 8 // an envelope around another command; see stamp.go
 	kindHistory   CommandKind = 9
+	kindSecurity  CommandKind = 10
 	// KindAdmin is never written to the log. The leader executes it immediately.
 	KindAdmin CommandKind = 128
 )
@@ -43,7 +44,7 @@ func CommandName(cmd []byte) string {
 		return "txn"
 	case kindACL:
 		return "acl"
-	case kindAutopilot, kindRestore, kindBackup, kindHistory, KindAdmin:
+	case kindAutopilot, kindRestore, kindBackup, kindHistory, kindSecurity, KindAdmin:
 		return "operator"
 	}
 	return "other"

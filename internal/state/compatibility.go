@@ -1,7 +1,7 @@
 package state
 
 // Level is a compatibility level: it identifies the commands and formats that a server
-// understands. It increases by one with each release that adds any. Servers advertise
+// understands. A release that adds any has a higher level. Servers advertise
 // their level through gossip; a server that advertises none is at FirstLevel.
 //
 // During an upgrade, the servers of a cluster are at different levels. The leader
@@ -25,7 +25,10 @@ const (
 // introducedAt maps each command feature that the first release lacks to the level that
 // introduced it. A key is a CommandKind, a kv.Op, a catalog.Op, a Verb, or another
 // typed operation constant.
-var introducedAt = map[any]Level{kindBackup: BackupLevel, kindACL: ACLLevel, backupMerge: MergeLevel, kindStamped: HistoryLevel, kindHistory: HistoryLevel}
+var introducedAt = map[any]Level{
+	kindBackup: BackupLevel, kindACL: ACLLevel, backupMerge: MergeLevel,
+	kindStamped: HistoryLevel, kindHistory: HistoryLevel, kindSecurity: SecurityLevel,
+}
 
 // featureLevel returns the lowest level that supports all the given command features.
 func featureLevel(features ...any) Level {

@@ -32,5 +32,8 @@ func (v *View) Hash() uint64 {
 	if v.History.Recording() {
 		v.History.save(h)
 	}
+	if v.Security != nil {
+		saveSecurity(h, v.Security)
+	}
 	return h.Sum64()
 }

@@ -7,6 +7,7 @@ import (
 	"praetor/catalog"
 	"praetor/internal/acl"
 	"praetor/internal/history"
+	"praetor/internal/security"
 	"praetor/kv"
 )
 
@@ -46,6 +47,7 @@ type batch struct {
 	level        Level // highest level of any command applied so far
 	autopilot    Autopilot
 	acl          *acl.State
+	security     *security.Record
 	upload       *Upload
 	backup       *Backup
 	loadedBackup LoadedBackup
@@ -130,7 +132,7 @@ func (m *Machine) Apply(entries []Entry) (results []Result, notify func(), err e
 	clear(b.committed) // a transaction left in the reused array would keep its old state in memory
 	*b = batch{
 		stores:   stores{kvState: m.View.KV, catalogState: m.View.Catalog, historyState: m.View.History, committed: b.committed[:0]},
-		maxLevel: m.Level, level: m.View.Level, acl: m.View.ACL,
+		maxLevel: m.Level, level: m.View.Level, acl: m.View.ACL, security: m.View.Security,
 		autopilot: m.View.Autopilot, upload: m.View.Upload, backup: m.View.Backup, loadedBackup: m.LoadedBackup, indexOffset: m.View.IndexOffset,
 		results: b.results[:0],
 	}
@@ -161,7 +163,7 @@ func (m *Machine) Apply(entries []Entry) (results []Result, notify func(), err e
 	b.commit()
 	m.View = &View{
 		Index: index, IndexOffset: b.indexOffset, Term: term, Level: b.level, KV: b.kvState, Catalog: b.catalogState, Autopilot: b.autopilot,
-		ACL: b.acl, History: b.historyState, Upload: b.upload, Backup: b.backup,
+		ACL: b.acl, History: b.historyState, Security: b.security, Upload: b.upload, Backup: b.backup,
 	}
 	// Drop the loaded state once its backup has been restored, aborted or replaced.
 	if b.backup != m.LoadedBackup.Backup {
@@ -239,6 +241,8 @@ func (b *batch) applyWithoutData(index uint64, kind CommandKind, payload []byte)
 		return true, b.restore(index, c)
 	case kindHistory:
 		return b.applyHistory(payload)
+	case kindSecurity:
+		return true, b.applySecurity(payload)
 	}
 	return false, fmt.Errorf("command kind %d: %w", kind, errNewerCommand)
 }

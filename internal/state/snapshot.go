@@ -29,14 +29,16 @@ import (
 // written only if one of them is set, so that servers of the first release can load
 // every state that they understand. Version 4 adds tokens and policies at the end, and
 // is written only if there are any. Version 5 adds the History after them, and is
-// written only once it has started.
+// written only once it has started. Version 6 adds one frame with the security mode, and is
+// written only once that has been recorded, which is after the history has started.
 const (
-	viewMagic              = "praetor"
-	viewVersion            = 2
-	viewVersionWithLevel   = 3
-	viewVersionWithACL     = 4
-	viewVersionWithHistory = 5
-	maxViewHeaderSize      = 128
+	viewMagic               = "praetor"
+	viewVersion             = 2
+	viewVersionWithLevel    = 3
+	viewVersionWithACL      = 4
+	viewVersionWithHistory  = 5
+	viewVersionWithSecurity = 6
+	maxViewHeaderSize       = 128
 )
 
 // SaveView writes v to w.
@@ -50,6 +52,9 @@ func SaveView(w io.Writer, v *View) error {
 	}
 	if v.History.Recording() {
 		version = viewVersionWithHistory
+	}
+	if v.Security != nil {
+		version = viewVersionWithSecurity
 	}
 	header := append([]byte(viewMagic), version)
 	header = wire.AppendUvarint(header, v.Index)
@@ -70,19 +75,22 @@ func SaveView(w io.Writer, v *View) error {
 	if err == nil && version >= viewVersionWithHistory {
 		err = v.History.save(w)
 	}
+	if err == nil && version >= viewVersionWithSecurity {
+		err = saveSecurity(w, v.Security)
+	}
 	return err
 }
 
 // SaveState saves v as a backup for operators. Unlike SaveView, it omits restores in
-// progress and the Level, which describes the log rather than the state. This lets
-// clusters on an older release restore the backup too.
+// progress, the security mode and the Level, which describe the cluster rather than its data.
+// This lets clusters on an older release restore the backup too.
 //
 // For the same reason, a backup never has version 5: an older 'praetor snapshot save'
 // would reject it. The history takes the place of the upload instead, under the ID
 // historyUploadID. Every release reads that section of a backup, and then ignores it.
 func SaveState(w io.Writer, v *View) error {
 	exported := *v
-	exported.Upload, exported.Backup, exported.Level = nil, nil, 0
+	exported.Upload, exported.Backup, exported.Security, exported.Level = nil, nil, nil, 0
 	exported.Index, exported.IndexOffset = v.ClientIndex(), 0 // a restore needs only client-visible indexes
 	if exported.History = nil; v.History.Recording() {
 		var saved bytes.Buffer
@@ -183,6 +191,11 @@ func loadView(r io.Reader, keyIndex uint64) (*View, error) {
 	} else if v.History, err = loadHistory(src); err != nil {
 		return nil, err
 	}
+	if version >= viewVersionWithSecurity {
+		if v.Security, err = loadSecurity(src); err != nil {
+			return nil, err
+		}
+	}
 	if _, err := src.ReadByte(); err != io.EOF {
 		return nil, errors.New("server: load snapshot: unexpected data after the end")
 	}
@@ -198,7 +211,7 @@ func CheckState(state io.Reader) error { return CheckStateFor(state, NewestLevel
 // level.
 func CheckStateFor(state io.Reader, level Level) error {
 	_, version, err := readViewHeader(state)
-	if err == nil && version >= viewVersionWithHistory && level < HistoryLevel {
+	if err == nil && (version >= viewVersionWithHistory && level < HistoryLevel || version >= viewVersionWithSecurity && level < SecurityLevel) {
 		return errors.New("the snapshot is a server's own file, in a format that this cluster does not use yet; upgrade all servers and enable history on them, or restore a file from 'praetor snapshot save'")
 	}
 	if err == nil && version >= viewVersionWithACL && level < ACLLevel {
@@ -221,8 +234,8 @@ func readViewHeader(src io.Reader) (v *View, version byte, err error) {
 	}
 	r := wire.NewReader(header[len(viewMagic):])
 	version = r.Byte()
-	if version < 1 || version > viewVersionWithHistory {
-		return nil, 0, fmt.Errorf("%w: snapshot version is %d, but this server supports 1 to %d; upgrade the server", wire.ErrNewer, version, viewVersionWithHistory)
+	if version < 1 || version > viewVersionWithSecurity {
+		return nil, 0, fmt.Errorf("%w: snapshot version is %d, but this server supports 1 to %d; upgrade the server", wire.ErrNewer, version, viewVersionWithSecurity)
 	}
 	v = &View{Index: r.Uvarint()}
 	if version >= 2 {

@@ -27,8 +27,8 @@ func TestAutopilotAcrossSnapshotVersions(t *testing.T) {
 	if err != nil || got.Index != 7 || got.Autopilot != (Autopilot{}) || got.AutopilotConfig() != DefaultAutopilot {
 		t.Errorf("LoadView(version 1) = %+v, %v, want the default autopilot", got, err)
 	}
-	if _, err := LoadView(strings.NewReader("\x00\x00\x00\x09praetor\x06\x07")); err == nil || !strings.Contains(err.Error(), "upgrade") {
-		t.Errorf("LoadView(version 6) = %v, want an error that suggests upgrading", err)
+	if _, err := LoadView(strings.NewReader("\x00\x00\x00\x09praetor\x07\x07")); err == nil || !strings.Contains(err.Error(), "upgrade") {
+		t.Errorf("LoadView(version 7) = %v, want an error that suggests upgrading", err)
 	}
 }
 

@@ -3,6 +3,7 @@ package state
 import (
 	"praetor/catalog"
 	"praetor/internal/acl"
+	"praetor/internal/security"
 	"praetor/kv"
 )
 
@@ -18,6 +19,9 @@ type View struct {
 	ACL         *acl.State // never nil in a server's View
 	Autopilot   Autopilot  // zero if it was never set; read it with AutopilotConfig
 	History     *History   // never nil in a server's View
+	// Security is the cluster's security mode, or nil if none was recorded. It describes the
+	// servers rather than their data, so a backup omits it and a restore keeps it.
+	Security *security.Record
 
 	Upload *Upload // restore in progress using the first release's protocol, or nil
 	Backup *Backup // restore in progress, or nil
