@@ -152,7 +152,7 @@ func (a *API) serveAudience(from audience, w http.ResponseWriter, r *http.Reques
 	r = a.router.cleanPath(r)
 	route, rest := a.router.find(r.URL.Path)
 	if route == nil || route.audience&from == 0 {
-		if a.cfg.Access == nil && isACLPath(r.URL.Path+"/") {
+		if !a.cfg.Access.ChecksTokens() && isACLPath(r.URL.Path+"/") {
 			writeError(w, r, errACLDisabled)
 			return
 		}
@@ -179,7 +179,7 @@ func (a *API) serve(c *call, route *route) (status int) {
 		c.forward(a.cfg.Forward)
 		return 0
 	}
-	if a.cfg.Access == nil && isACLPath(route.path) {
+	if !a.cfg.Access.ChecksTokens() && isACLPath(route.path) {
 		return writeError(c.w, c.r, errACLDisabled)
 	}
 	m, ok := route.method(c.r.Method)

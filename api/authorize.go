@@ -19,7 +19,7 @@ import (
 // and policies. A token is therefore rejected as soon as its deletion has been
 // acknowledged.
 func (a *API) authorize(c *call, route *route, perm *permission, useCache bool) error {
-	if a.cfg.Access == nil || perm == public || route.resolvesToken {
+	if !a.cfg.Access.ChecksTokens() || perm == public || route.resolvesToken {
 		return nil
 	}
 	// Only LocalCaller recognizes the agent_recovery token.
@@ -104,9 +104,11 @@ func (a *API) authorizedStream(c *call, run stream) stream {
 // abortRead is a readFunc result that makes the read fail immediately with an error.
 type abortRead struct{ error }
 
-// sameRules reports whether two callers have the same rules. It returns true if either
-// is nil.
-func sameRules(a, b *acl.Caller) bool { return a == nil || b == nil || slices.Equal(a.Rules, b.Rules) }
+// sameRules reports whether two callers have the same rules and default policy. It returns true
+// if either is nil.
+func sameRules(a, b *acl.Caller) bool {
+	return a == nil || b == nil || slices.Equal(a.Rules, b.Rules) && a.AllowByDefault == b.AllowByDefault
+}
 
 const headerFiltered = "X-Consul-Results-Filtered-By-Acls"
 

@@ -160,8 +160,8 @@ func (c *call) cacheKey() (key string, r *http.Request) {
 			key += "\n" + name + ": " + strings.Join(values, ", ")
 		}
 	}
-	if c.caller != nil { // the response depends on the caller's ACL rules
-		key += "\n" + c.caller.Fingerprint()
+	if c.caller != nil { // the response depends on the caller's ACL rules and on the default policy
+		key += "\n" + c.caller.Fingerprint() + strconv.FormatBool(c.caller.AllowByDefault)
 	}
 	return key, r
 }

@@ -67,7 +67,7 @@ func (a *API) agentStatus(c *call) (any, error) {
 // resolveStatusToken sets c.caller. A token that cannot be checked in time gets no
 // permissions, which still leaves the numbers that describe the quorum.
 func (a *API) resolveStatusToken(c *call) (err error) {
-	if a.cfg.Access == nil {
+	if !a.cfg.Access.ChecksTokens() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(c.r.Context(), statusTokenTimeout)

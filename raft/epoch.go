@@ -48,13 +48,16 @@ func (e Epoch) next(unix int64, server int) Epoch {
 	return second<<serverBits | Epoch(server)%(1<<serverBits)
 }
 
+// Unix returns the time of the recovery, in seconds since 1970.
+func (e Epoch) Unix() int64 { return int64(e >> serverBits) }
+
 // String returns the time of the recovery and the server's position, as in
 // "2026-03-01T09:30:00Z/2", or "0".
 func (e Epoch) String() string {
 	if e == 0 {
 		return "0"
 	}
-	return fmt.Sprintf("%s/%d", time.Unix(int64(e>>serverBits), 0).UTC().Format(time.RFC3339), e%(1<<serverBits))
+	return fmt.Sprintf("%s/%d", time.Unix(e.Unix(), 0).UTC().Format(time.RFC3339), e%(1<<serverBits))
 }
 
 // Epoch returns the epoch of the last entry in this server's log.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"praetor/internal/lib/wire"
 )
 
 // A departure tracks this member's own Leave.
@@ -61,6 +63,24 @@ var (
 	ErrNoMember = errors.New("no such member")
 	ErrLive     = errors.New("member appears to be alive and would refute the leave")
 )
+
+// AddFailed adds a member that the caller remembers from before a restart, as failed. The pool
+// treats it like any other failed member: it passes the entry on, tries to reconnect to it, and
+// accepts [Pool.ForceLeave] for it. AddFailed reports whether it added the member, which it does
+// not if the name is in use or the description is invalid.
+func (p *Pool) AddFailed(now time.Duration, m Member) bool {
+	p.setNow(now)
+	tags, err := encodeTags(m.Tags)
+	d := description{Name: m.Name, ID: m.ID, Addr: m.Addr, Protocols: p.self.Protocols, encodedTags: tags}
+	r := wire.NewReader(appendDescription(nil, &member{description: &d}))
+	c := decodeAlive(r) // applies the checks that the other members will
+	if err != nil || r.Close() != nil || p.members.byName[m.Name] != nil {
+		return false
+	}
+	c.state = Dead
+	p.addDeadOrLeft(record{claim: c})
+	return true
+}
 
 // ForceLeave marks a failed member as Left throughout the pool. If prune is true, it
 // marks a failed or departed member as Pruned, which hides it from member lists. A

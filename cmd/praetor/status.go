@@ -36,7 +36,7 @@ Exit status:
 
     0  nothing is failing; maintenance does not count
     1  warning: a server, a node or some instances are failing
-    2  critical: there is no leader, or a service has no usable instance
+    2  critical: no leader, a guard is stopping the agent, or a service has no usable instance
     3  unknown: no response, no permission, or a wrong command line`,
 	failureCode: exitStatusUnknown,
 	options: func(fs *flag.FlagSet) action {
@@ -117,6 +117,9 @@ func (s statusScreen) print(service string) {
 		fmt.Fprintf(s.w, ", as seen by %s", s.Agent)
 	}
 	fmt.Fprintf(s.w, "\n%s\n", describeQuorum(s.Quorum))
+	if s.Refusal != "" && s.Refusal != s.Quorum.Advice {
+		fmt.Fprintln(s.w, "Not serving: "+s.Refusal)
+	}
 	switch {
 	case s.NoCatalog:
 		fmt.Fprintln(s.w, "The health of services is unknown: no server can supply the catalog.")

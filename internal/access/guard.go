@@ -25,7 +25,7 @@ type Config struct {
 	Node, Datacenter string
 	Primary          string // the datacenter that owns policies, roles and global tokens
 	AllowByDefault   bool
-	ForceDeny        func() bool // if not nil, overrides AllowByDefault while it returns true
+	OnlyIfForced     bool // check tokens only while SetForceDeny is in effect
 	CachePolicy      acl.CachePolicy
 	EnforceKeyList   bool // listing keys requires the list permission
 	ReplicateTokens  bool // a secondary datacenter also replicates tokens
@@ -64,6 +64,7 @@ type Guard struct {
 	// ResolveTime records how long it takes to resolve a token.
 	ResolveTime metric.Distribution
 
+	forceDeny     atomic.Pointer[radix.Tree[bool]] // under the key "", so that queries can watch it
 	started       time.Time
 	caughtUpAt    atomic.Int64 // uptime at the start of the last successful CatchUp; 0 if none
 	memo          memo
@@ -75,8 +76,30 @@ type Guard struct {
 
 // New returns a Guard. On a server, the caller must also call Run.
 func New(c Config) *Guard {
-	return &Guard{Config: c, InternalSecret: c.Rand.UUID(), started: c.Now(), remote: remoteTokens{inFlight: map[acl.Digest]*lookup{}}}
+	g := &Guard{Config: c, InternalSecret: c.Rand.UUID(), started: c.Now(), remote: remoteTokens{inFlight: map[acl.Digest]*lookup{}}}
+	g.forceDeny.Store(new(radix.New[bool]()))
+	return g
 }
+
+// SetForceDeny sets whether the Guard denies by default regardless of AllowByDefault. A change
+// wakes the blocking queries. Calls must not overlap. On a nil Guard it does nothing.
+func (g *Guard) SetForceDeny(deny bool) {
+	if g == nil || g.isForced(nil) == deny {
+		return
+	}
+	txn := g.forceDeny.Load().Txn()
+	txn.Insert("", deny)
+	g.forceDeny.Store(new(txn.Commit()))
+	txn.Notify()
+}
+
+func (g *Guard) isForced(w *radix.Waiter) bool {
+	forced, _ := g.forceDeny.Load().Get("", w)
+	return forced
+}
+
+// ChecksTokens reports whether requests need permission. It is false for a nil Guard.
+func (g *Guard) ChecksTokens() bool { return g != nil && (!g.OnlyIfForced || g.isForced(nil)) }
 
 // uptime returns the time since the Guard was created. It never returns 0, so that 0
 // can mean "never".
@@ -85,9 +108,7 @@ func (g *Guard) uptime() time.Duration { return g.Now().Sub(g.started) + 1 }
 // IsSecondary reports whether this is a secondary datacenter.
 func (g *Guard) IsSecondary() bool { return !strings.EqualFold(g.Primary, g.Datacenter) }
 
-func (g *Guard) allowsByDefault() bool {
-	return g.AllowByDefault && (g.ForceDeny == nil || !g.ForceDeny())
-}
+func (g *Guard) allowsByDefault() bool { return g.AllowByDefault && !g.isForced(nil) }
 
 // DefaultPolicy returns "allow" or "deny".
 func (g *Guard) DefaultPolicy() string {
@@ -134,6 +155,9 @@ func (g *Guard) tryCatchUp(ctx context.Context) bool {
 // Caller resolves a credential. If w is not nil, it fires when a change to this
 // server's state affects the result.
 func (g *Guard) Caller(ctx context.Context, c Credential, w *radix.Waiter) (*acl.Caller, error) {
+	if w != nil && g.AllowByDefault {
+		g.isForced(w) // registers w
+	}
 	id, _, err := g.identify(ctx, c.Secret, g.Datacenter, w)
 	return g.newCaller(c, id, err)
 }

@@ -10,23 +10,26 @@ import (
 	"praetor/internal/access"
 	"praetor/internal/acl"
 	"praetor/internal/datadir"
+	"praetor/internal/security"
 )
 
-// buildAccess creates the ACL guard if the agent may need to check tokens. An agent
+// buildAccess creates the ACL guard if the agent may need to check tokens. That includes a client
+// agent without ACL settings, which checks them while its cluster denies by default. An agent
 // without access control still sends its own tokens to the servers.
 func (a *Agent) buildAccess() error {
 	c := a.cfg.ACL
-	if !c.Enabled && !a.adoptsACLs() {
+	if !c.Enabled && (a.server != nil || c.ExplicitlyDisabled) {
 		return nil
 	}
 	guardCfg := access.Config{
 		Node: a.cfg.Node.Name, Datacenter: a.cfg.Node.Datacenter, Primary: c.Primary,
 		AllowByDefault: c.DefaultPolicy == "allow", CachePolicy: acl.CachePolicy{TTL: c.TokenTTL, Down: acl.DownPolicy(c.DownPolicy)},
 		EnforceKeyList: c.KeyListPolicy, ReplicateTokens: c.ReplicateTokens, Tokens: a.tokens, Dir: a.data, Now: time.Now, Log: a.log,
-		Network: a.opts.Network, Rand: a.opts.Rand, ForceDeny: a.serversDeny,
+		Network: a.opts.Network, Rand: a.opts.Rand, OnlyIfForced: !c.Enabled,
 	}
+	defer func() { a.aclGuard.SetForceDeny(a.enforcer.current.Load().Mode.Has(security.Deny)) }()
 	if a.server == nil {
-		if a.aclTag() == "deny" {
+		if a.securitySettings().Mode.Has(security.Deny) {
 			a.client.servers.RequireACLs()
 		}
 		guardCfg.Send = a.client.servers.RoundTrip
@@ -112,7 +115,7 @@ func (a *Agent) InternalToken() string {
 // withUserTokens wraps h with the token handling for the user-facing HTTP ports.
 func (a *Agent) withUserTokens(h http.Handler) http.Handler {
 	return a.tokens.WithDefaultToken(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if a.checksTokens() {
+		if a.aclGuard.ChecksTokens() {
 			w.Header()["X-Consul-Default-Acl-Policy"] = []string{a.aclGuard.DefaultPolicy()}
 		}
 		h.ServeHTTP(w, r)
@@ -121,7 +124,7 @@ func (a *Agent) withUserTokens(h http.Handler) http.Handler {
 
 // authorizeProfile returns an error unless r may read the pprof profiles.
 func (a *Agent) authorizeProfile(r *http.Request) error {
-	if !a.checksTokens() {
+	if !a.aclGuard.ChecksTokens() {
 		return nil
 	}
 	caller, err := a.aclGuard.LocalCaller(r.Context(), access.CredentialOf(r))

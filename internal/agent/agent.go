@@ -82,14 +82,12 @@ type Agent struct {
 	events  *telemetry.EventLog
 	cluster transport.Cluster
 	lookups *lookup.Source // DNS lookups in any datacenter
-	api     http.Handler   // serves user requests
-	routes  *api.API       // wrapped by api
+	routes  *api.API       // serves user requests
 	fatal   chan error     // receives the error that stops the agent
 
-	tokens       *access.Tokens
-	aclGuard     *access.Guard // nil if the agent never checks tokens
-	aclMode      aclMode
-	peerSecurity peerSettings
+	tokens   *access.Tokens
+	aclGuard *access.Guard // nil if the agent never checks tokens
+	enforcer enforcer
 
 	reloadMu    slowlock.Mutex                // held while the configuration changes
 	reloadedCfg atomic.Pointer[config.Config] // nil until the first reload
@@ -175,12 +173,11 @@ func (a *Agent) build(ctx context.Context, ls *listeners) error {
 	if err := a.role().buildRole(ctx, c, ls); err != nil {
 		return err
 	}
-	a.updatePeerSettings(nil) // a server that is alone in its cluster drops any stored settings of former peers
 	if err := a.buildAccess(); err != nil {
 		return err
 	}
 	if a.server != nil {
-		a.cluster = gatedCluster{a.cluster, aclModeStore{a.server.driver, a.checkACLMode}} // must be the outermost wrapper, because the ACL checks also read the state
+		a.cluster = gatedCluster{a.cluster, refusingStore{a.server.driver, a.aclRefusal}} // must be the outermost wrapper, because the ACL checks also read the state
 	}
 	a.buildLookups(ctx)
 	if err := a.buildDNSServers(len(ls.dns)); err != nil {
@@ -208,7 +205,7 @@ func (a *Agent) serve(ctx context.Context, ls *listeners) {
 	a.spawn(func() { a.lan.Loop.Run(ctx) })
 	a.spawn(func() { a.lan.Run(ctx) })
 	a.spawn(func() { a.trust.Run(ctx) })
-	a.spawn(func() { a.storePeerSettings(ctx) })
+	a.spawn(func() { a.storeSecurity(ctx) })
 	a.spawn(func() { a.services.Run(ctx) })
 	if !a.cfg.Node.NoCoordinates {
 		a.spawn(func() { a.sendCoordinates(ctx) })
@@ -218,9 +215,9 @@ func (a *Agent) serve(ctx context.Context, ls *listeners) {
 			a.fail(err)
 		}
 	})
-	a.buildAPI(ctx)
+	a.routes = a.newAPI(ctx)
 	a.role().serveRole(ctx, ls)
-	a.serveHTTP(ctx, ls, a.api)
+	a.serveHTTP(ctx, ls, a.routes)
 	a.serveDNS(ls)
 }
 
@@ -230,38 +227,21 @@ func (a *Agent) spawn(f func()) {
 	go func() { defer a.tasks.Done(); f() }()
 }
 
-// buildAPI creates the HTTP API. A client agent that adopts its servers' ACL mode needs
-// two instances, one with an ACL guard and one without.
-func (a *Agent) buildAPI(ctx context.Context) {
-	a.routes = a.newAPI(ctx, a.aclGuard)
-	a.api = a.routes
-	if a.adoptsACLs() {
-		unguarded := a.newAPI(ctx, nil)
-		a.api = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if a.checksTokens() {
-				a.routes.ServeHTTP(w, r)
-			} else {
-				unguarded.ServeHTTP(w, r)
-			}
-		})
-	}
-}
-
-func (a *Agent) newAPI(ctx context.Context, guard *access.Guard) *api.API {
+func (a *Agent) newAPI(ctx context.Context) *api.API {
 	c := api.Config{
 		Datacenter: a.cfg.Node.Datacenter, Agent: agentAPI{a, a.services},
 		MaxWaiting: a.cfg.Limits.BlockingQueries, MaxValue: a.cfg.Limits.KVValueBytes, MaxTxn: max(a.cfg.Limits.TxnBodyBytes, a.cfg.Limits.KVValueBytes),
 		SessionTTLMin:     a.cfg.Limits.SessionTTLMin,
 		Rates:             rateLimits(a.cfg.Limits.Rate),
 		DiscoveryMaxStale: a.cfg.HTTP.DiscoveryMaxStale, NoCache: !a.cfg.HTTP.UseCache, Context: ctx,
-		Gossip: a.gossipMembers, Cluster: a.clusterView, Access: guard, Jitter: a.opts.Rand.Duration, Seed: a.opts.Rand.Seed,
+		Gossip: a.gossipMembers, Cluster: a.clusterView, Access: a.aclGuard, Jitter: a.opts.Rand.Duration, Seed: a.opts.Rand.Seed,
 	}
 	c.MetricName = a.metricName
 	if !a.cfg.Telemetry.NoHostname {
 		c.MetricsHost, _ = os.Hostname()
 	}
 	if a.server != nil {
-		c.Store, c.Datacenters, c.Elsewhere = aclModeStore{a.server.driver, a.checkACLMode}, a.server.datacenters, a.server.failoverTargets
+		c.Store, c.Datacenters, c.Elsewhere = refusingStore{a.server.driver, a.aclRefusal}, a.server.datacenters, a.server.failoverTargets
 		c.AskDatacenter = a.server.datacenters.Do
 	} else {
 		c.Forward, c.ServersLostAt = a.client.servers.Proxy(), a.client.servers.LostAt

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -43,7 +44,7 @@ func (a *serverAgent) reportWaiting(ctx context.Context) {
 			a.allowBootstrap()
 			continue
 		}
-		a.log.Warn("agent: this server is not in a cluster yet: " + waitingReason(expect, a.nodeID, members))
+		a.log.Warn("agent: this server is not in a cluster yet: " + cmp.Or(a.driver.core.Status().BlockedReason, waitingReason(expect, a.nodeID, members)))
 	}
 }
 

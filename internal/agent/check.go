@@ -32,7 +32,7 @@ func (a *Agent) prepare() (err error) {
 			return err
 		}
 	}
-	return cmp.Or(a.loadACLInUse(), a.readPeerSettings(), a.loadTokens(), a.checkGossipKey(), a.checkDNS(a.cfg.DNS), a.checkSockets())
+	return cmp.Or(a.loadSecurity(), a.loadTokens(), a.checkGossipKey(), a.checkDNS(a.cfg.DNS), a.checkSockets())
 }
 
 // checkSockets reports problems with the Unix sockets that can be detected without

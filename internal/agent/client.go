@@ -6,6 +6,7 @@ import (
 	"praetor/internal/agent/loop"
 	"praetor/internal/agent/transport"
 	"praetor/internal/roster"
+	"praetor/internal/security"
 	"praetor/swim"
 )
 
@@ -30,7 +31,7 @@ func (a *clientAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners
 	g.Name, g.ID, g.Rand = a.cfg.Node.Name, a.nodeID, a.opts.Rand.NewRand()
 	cluster, _ := a.servers.Servers()
 	g.Tags = a.clientTags(cluster)
-	a.servers.OnNewEpoch = func(cluster roster.Identity) { _ = a.lan.SetTags(ctx, a.clientTags(cluster)) } // fails only during shutdown
+	a.servers.OnUpdate = func(members []swim.Member, old, next *roster.ServerList) { a.followServers(ctx, members, old, next) }
 	core, err := swim.New(c.Now(), g)
 	if err != nil {
 		return err
@@ -40,9 +41,30 @@ func (a *clientAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners
 	return nil
 }
 
+// followServers reacts to a change in the gossip pool, after which the server list is next.
+func (a *clientAgent) followServers(ctx context.Context, members []swim.Member, old, next *roster.ServerList) {
+	own, dc := next.OwnCluster.Identity, a.cfg.Node.Datacenter
+	previous := a.enforcer.current.Load().Mode
+	if mode := roster.FollowMode(previous, members, dc, own); mode != previous {
+		a.enforce(security.Record{Mode: mode})
+	}
+	if own.Epoch != old.OwnCluster.Epoch {
+		_ = a.lan.SetTags(ctx, a.clientTags(own)) // fails only during shutdown
+	}
+	// A rebuilt or recovered cluster lacks this agent's services, and so may one that was down.
+	returned := len(old.Addrs()) == 0 && len(next.Addrs()) > 0
+	if old.OwnCluster.Cluster != 0 && (own != old.OwnCluster.Identity || returned) {
+		a.services.Resync()
+	}
+	// After a restart, only this agent may remember the servers that it waits for. Telling the
+	// other cluster about them lets 'praetor force-leave' release all such agents at once.
+	if s := next.Strangers(); s.Foreign.IsValid() && s.Awaited != nil && a.lan.AddFailed(ctx, next.OwnCluster.AsMembers(s.Awaited, dc)) {
+		a.spawn(func() { _ = a.lan.JoinOne(ctx, s.Foreign.String()) }) // otherwise the next push-pull tells them
+	}
+}
+
 // clientTags returns a client agent's gossip tags. After a quorum recovery, the tags
-// include the cluster's new epoch. A server that returns with the old history learns
-// from them that it missed the recovery, and does not serve requests.
+// include the cluster's new epoch, which holds back a server that starts with the old history.
 func (a *clientAgent) clientTags(cluster roster.Identity) map[string]string {
 	tags := a.withTLSTag(roster.ClientTags(a.cfg.Node.Datacenter, a.opts.Version))
 	if cluster.Epoch != 0 {

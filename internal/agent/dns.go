@@ -16,6 +16,7 @@ import (
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/limit"
 	"praetor/internal/agent/lookup"
+	"praetor/internal/security"
 )
 
 // dnsConfig converts the agent's DNS settings to a dns.Config.
@@ -81,7 +82,7 @@ func (a *Agent) serveDNS(ls *listeners) {
 func (a *Agent) buildLookups(ctx context.Context) {
 	opts := lookup.Options{
 		Datacenter: a.cfg.Node.Datacenter, Local: a.cluster, HasState: a.server != nil,
-		API:         http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.api.ServeHTTP(w, r) }), // a.api is set later
+		API:         http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.routes.ServeHTTP(w, r) }), // a.api is set later
 		Permissions: (&dnsPermissions{Agent: a}).fingerprint, Rand: a.opts.Rand, Log: a.log,
 	}
 	if a.server == nil {
@@ -100,7 +101,7 @@ func (a *Agent) lookupConfig() lookup.Config {
 	return c
 }
 
-// dnsPermissions ties cached DNS results to the rules of the DNS token.
+// dnsPermissions ties cached DNS results to the rules of the DNS token and to the security mode.
 type dnsPermissions struct {
 	*Agent
 	last atomic.Pointer[hashedRules] // saves hashing the same rules for every query
@@ -113,8 +114,9 @@ type hashedRules struct {
 
 // fingerprint implements lookup.Options.Permissions.
 func (p *dnsPermissions) fingerprint(ctx context.Context) (_ string, current bool, err error) {
-	if !p.checksTokens() {
-		return "", true, nil
+	mode := (p.enforcer.current.Load().Mode & security.ACL).Letters() // covers the default policy
+	if !p.aclGuard.ChecksTokens() {
+		return mode, true, nil
 	}
 	id, current, err := p.aclGuard.LastIdentity(ctx, access.FromContext(ctx))
 	if err != nil {
@@ -125,7 +127,7 @@ func (p *dnsPermissions) fingerprint(ctx context.Context) (_ string, current boo
 		last = &hashedRules{id.Rules, id.Fingerprint()}
 		p.last.Store(last)
 	}
-	return last.hash, current, nil
+	return last.hash + mode, current, nil
 }
 
 // failoverTargets returns the other datacenters that a prepared query on this server

@@ -14,6 +14,7 @@ import (
 	"praetor/internal/agent/services"
 	"praetor/internal/agent/telemetry"
 	"praetor/internal/agent/transport"
+	"praetor/internal/security"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/raft"
@@ -37,6 +38,7 @@ type driver struct {
 
 	onFatal        func(error)                  // called if the server cannot continue
 	onRecoveryDone func(server.RecoveryOutcome) // called once, if a recovery was requested
+	onSecurity     func(security.Record)        // called when the security mode changes
 
 	// Pending requests. Only the loop accesses these fields.
 	nextID          server.RequestID
@@ -63,6 +65,9 @@ func (d *driver) applyEffects(now time.Duration) {
 	for {
 		e := d.takeEffects(now)
 		d.metrics.RecordStatus(d.core.Status())
+		if e.Security != nil {
+			d.onSecurity(*e.Security) // before any read is released
+		}
 		for _, m := range e.Peers {
 			d.links.Send(m)
 		}

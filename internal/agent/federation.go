@@ -11,11 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"praetor/internal/agent/trust"
 	"praetor/internal/datadir"
 	"praetor/internal/lib/slowlock"
 	"praetor/internal/roster"
 	"praetor/internal/wan"
+	"praetor/raft"
 	"praetor/swim"
 )
 
@@ -76,19 +76,13 @@ func (a *serverAgent) refreshTags(ctx context.Context) {
 		defer f.mu.Unlock()
 		generation = f.generation
 	}
-	a.driver.Post(ctx, func(now time.Duration) {
-		if tags := a.neighborTags(generation); tags[trust.TagRequirements] != a.driver.core.Self().Tags[trust.TagRequirements] {
-			a.driver.core.SetTags(now, tags)
-		}
-	})
+	a.driver.Post(ctx, func(now time.Duration) { a.driver.core.SetTags(now, a.neighborTags(generation)) })
 }
 
 // neighborTags returns the gossip tags that the other servers of this datacenter need.
 func (a *serverAgent) neighborTags(generation uint64) map[string]string {
-	tags := a.withTLSTag(map[string]string{tagACL: a.aclTag()})
-	if requirements := a.trust.Requirements(); requirements != "" {
-		tags[trust.TagRequirements] = requirements
-	}
+	tags := a.withTLSTag(map[string]string{})
+	roster.SetSecurityTags(tags, a.securitySettings())
 	if a.cfg.Ports.SerfWAN <= 0 {
 		return tags
 	}
@@ -170,14 +164,14 @@ func (f *federation) joinRemote(ctx context.Context) {
 	}
 }
 
-// followNeighbors leaves or rejoins the WAN pool if another server in this datacenter
-// has done so. It reports whether this server is now outside the pool.
+// followNeighbors leaves or rejoins the WAN pool if a voter of this cluster has done
+// so. It reports whether this server is now outside the pool.
 func (f *federation) followNeighbors(ctx context.Context) (left bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	generation := f.generation
+	generation, st := f.generation, f.driver.core.Status()
 	for _, m := range f.lan.Members() {
-		if a := roster.ParseAgent(m); a.Server && a.Datacenter == f.cfg.Node.Datacenter {
+		if a := roster.ParseAgent(m); a.Server && a.Identity == st.Identity && st.Config.IsVoter(raft.NodeID(m.ID)) {
 			generation = max(generation, a.WANToggles)
 		}
 	}

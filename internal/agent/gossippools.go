@@ -170,7 +170,6 @@ func (a *serverAgent) memberName(id string) string {
 
 // onMembersChanged is called on the LAN pool's event loop when its membership changes.
 func (a *Agent) onMembersChanged(ms []swim.Member) {
-	a.updatePeerSettings(ms)
 	if a.client != nil {
 		a.client.servers.SetMembers(ms)
 	}

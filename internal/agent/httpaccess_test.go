@@ -81,13 +81,13 @@ func TestForwardedWriteSkipsAddressCheck(t *testing.T) {
 	defer a.Stop()
 	r := httptest.NewRequest("PUT", "/v1/catalog/deregister", strings.NewReader(`{"Node":"nobody"}`))
 	w := httptest.NewRecorder()
-	httpAccess{a.cfg.HTTP, a.routes.Resolve, a.api}.ServeHTTP(w, r)
+	httpAccess{a.cfg.HTTP, a.routes.Resolve, a.routes}.ServeHTTP(w, r)
 	if w.Code != http.StatusForbidden {
 		t.Errorf("direct request status = %d, want 403", w.Code)
 	}
 	w = httptest.NewRecorder()
 	r.Body = http.NoBody
-	transport.Handler(a.api, a.cluster, "dc1", entropy.Source{}).ServeHTTP(w, r)
+	transport.Handler(a.routes, a.cluster, "dc1", entropy.Source{}).ServeHTTP(w, r)
 	if w.Code == http.StatusForbidden {
 		t.Error("a forwarded request was rejected because of the forwarding agent's address")
 	}
@@ -102,7 +102,7 @@ func TestAPIEnforcesConfiguredLimits(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer a.Stop()
-	h := a.api
+	h := a.routes
 	put := httptest.NewRecorder()
 	h.ServeHTTP(put, httptest.NewRequest("PUT", "/v1/kv/large", bytes.NewReader(make([]byte, kv.MaxValue))))
 	if put.Body.String() != "true" {

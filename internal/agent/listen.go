@@ -164,7 +164,7 @@ func (a *Agent) serveHTTP(ctx context.Context, ls *listeners, h http.Handler) {
 	if a.cfg.Addresses.TranslateWAN {
 		h = api.TranslateAddresses(a.cfg.Node.Datacenter, h)
 	}
-	h = a.withACLModeCheck(a.withUserTokens(withProfiles(func() bool { return a.currentConfig().HTTP.Debug }, a.authorizeProfile, h)))
+	h = a.withACLRefusal(a.withUserTokens(withProfiles(func() bool { return a.currentConfig().HTTP.Debug }, a.authorizeProfile, h)))
 	for _, l := range ls.http {
 		s := api.NewServer(ctx, ui.New(a.uiConfig(), httpAccess{a.cfg.HTTP, a.routes.Resolve, h}))
 		s.MaxHeaderBytes = a.cfg.HTTP.MaxHeaderBytes

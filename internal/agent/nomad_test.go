@@ -14,7 +14,7 @@ func TestSelfIncludesFieldsForNomad(t *testing.T) {
 	}
 	defer a.Stop()
 	w := httptest.NewRecorder()
-	a.api.ServeHTTP(w, httptest.NewRequest("GET", "/v1/agent/self", nil))
+	a.routes.ServeHTTP(w, httptest.NewRequest("GET", "/v1/agent/self", nil))
 	for _, want := range []string{`"build":"test:"`, `"ConnectEnabled":false`, `"GRPCPort":-1`} {
 		if !strings.Contains(w.Body.String(), want) {
 			t.Errorf("response does not contain %s: %s", want, w.Body)

@@ -13,13 +13,13 @@ func (a *Agent) clusterView() diagnosis.Cluster {
 	c := diagnosis.Cluster{Self: a.cfg.Node.Name, Members: a.lan.Members()}
 	if a.client != nil {
 		identity, _ := a.client.servers.Servers()
-		c.IsClient, c.ID = true, identity.Cluster
+		c.IsClient, c.ID, c.Refusal = true, identity.Cluster, a.client.servers.Refusal()
 		return c
 	}
 	st := a.server.driver.core.Status()
-	c.Config, c.Leader, c.Blocked = st.Config, st.Leader, st.BlockedReason
-	if len(st.Config.Voters) == 0 && c.Blocked == "" {
-		c.Blocked = waitingReason(a.cfg.Server.BootstrapExpect, a.nodeID, c.Members)
+	c.Config, c.Leader, c.Refusal = st.Config, st.Leader, st.BlockedReason
+	if len(st.Config.Voters) == 0 {
+		c.Waiting = waitingReason(a.cfg.Server.BootstrapExpect, a.nodeID, c.Members)
 	}
 	return c
 }
@@ -33,10 +33,10 @@ const (
 )
 
 // reportQuorum logs a warning when this server's cluster has lost its quorum, another
-// whenever the diagnosis changes, and one line when there is a leader again. It runs
-// until ctx is canceled.
+// whenever the diagnosis changes, and one line when there is a leader again. It also
+// logs the refusals of a server that has a leader. It runs until ctx is canceled.
 func (a *serverAgent) reportQuorum(ctx context.Context) {
-	lastLed, logged := time.Now(), ""
+	lastLed, logged, refusal := time.Now(), "", ""
 	for tick := time.Tick(time.Second); ; {
 		select {
 		case <-tick:
@@ -44,7 +44,10 @@ func (a *serverAgent) reportQuorum(ctx context.Context) {
 			return
 		}
 		st, outage := a.driver.core.Status(), time.Since(lastLed)
-		if st.Leader != "" || len(st.Config.Voters) == 0 { // reportWaiting covers the latter
+		if st.Leader != "" && st.BlockedReason != "" && st.BlockedReason != refusal {
+			a.log.Error("cluster: " + st.BlockedReason)
+		}
+		if refusal = st.BlockedReason; st.Leader != "" || len(st.Config.Voters) == 0 { // reportWaiting covers the latter
 			if logged != "" {
 				q := a.quorum()
 				a.log.Info("cluster: quorum restored: "+q.Summary, "leader", q.Leader, "after", outage.Round(time.Second))

@@ -79,7 +79,7 @@ func (r *Recovery) MakeSoleVoter() error {
 		return err
 	}
 	self, _ := r.Members.Peer(r.ID) // the log may not list this server; its address is not needed
-	b, err := json.Marshal([]peersFileEntry{{ID: string(r.ID), Address: self.Addr}})
+	b, err := json.Marshal([]peersFileEntry{{ID: string(r.ID), Address: self.Addr, Requested: time.Now().Unix()}})
 	if err != nil {
 		return err
 	}
@@ -138,7 +138,11 @@ func (a *serverAgent) readPeersFile(s raft.Stored) (*server.Recovery, error) {
 		return nil, fmt.Errorf("recover the cluster with %s: %w; correct the file, or remove it to start normally", path, err)
 	}
 	a.log.Warn("agent: found " + path + "; checking with the other servers before recovering the cluster")
-	return &server.Recovery{Members: members, Unix: time.Now().Unix()}, nil
+	recovery := &server.Recovery{Members: members, Unix: time.Now().Unix()}
+	if list := []peersFileEntry{}; json.Unmarshal(b, &list) == nil {
+		recovery.RequestedUnix = list[0].Requested
+	}
+	return recovery, nil
 }
 
 // renamePeersFile adds the suffix .applied or .ignored to peers.json, so that the next
@@ -189,8 +193,8 @@ func (a *Agent) divergenceError(reason string) error {
 	return fmt.Errorf(`%s.
 This server has stopped, and its log is preserved. To save its data, run
     praetor operator raft recover -data-dir=%s -save=%s
-Then, to rejoin the cluster, remove the directory %s and start the server again.
-To keep this server's history instead, read %s`, reason, shell.Quote(a.data.Path(datadir.Root)), shell.Quote(a.cfg.Node.Name+"-diverged.snap"), a.data.Path(datadir.Raft), diagnosis.RecoveryDocs)
+Then, to rejoin the cluster, run 'rm -r %s' and start the server again.
+To keep this server's history instead, read %s`, reason, shell.Quote(a.data.Path(datadir.Root)), shell.Quote(a.cfg.Node.Name+"-diverged.snap"), shell.Quote(a.data.Path(datadir.Raft)), diagnosis.RecoveryDocs)
 }
 
 // peersFileEntry is an element of peers.json.
@@ -198,6 +202,8 @@ type peersFileEntry struct {
 	ID       string `json:"id"`
 	Address  string `json:"address"`
 	NonVoter bool   `json:"non_voter"`
+	// Requested is when 'praetor operator raft recover' wrote the file, in Unix seconds.
+	Requested int64 `json:"requested,omitempty"`
 }
 
 // parsePeers parses the two formats that Consul accepts: a list of addresses, and

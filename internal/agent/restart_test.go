@@ -162,7 +162,7 @@ func TestReportedStatusSurvivesRestart(t *testing.T) {
 		var got []string
 		for index := "0"; !slices.Equal(got, want); {
 			w := httptest.NewRecorder()
-			h.api.ServeHTTP(w, httptest.NewRequest("GET", "/v1/health/node/"+h.cfg.Node.Name+"?wait=10s&index="+index, nil))
+			h.routes.ServeHTTP(w, httptest.NewRequest("GET", "/v1/health/node/"+h.cfg.Node.Name+"?wait=10s&index="+index, nil))
 			if index == w.Header().Get("X-Consul-Index") || w.Code != http.StatusOK {
 				t.Fatalf("status %d: catalog checks = %q, want %q", w.Code, got, want)
 			}

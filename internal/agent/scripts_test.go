@@ -38,7 +38,7 @@ func TestScriptsOverHTTPMustBeEnabled(t *testing.T) {
 			script := fmt.Sprintf(`["touch", %q]`, marker)
 			put := func(path, body string) int {
 				w := httptest.NewRecorder()
-				a.api.ServeHTTP(w, httptest.NewRequest("PUT", path, strings.NewReader(body)))
+				a.routes.ServeHTTP(w, httptest.NewRequest("PUT", path, strings.NewReader(body)))
 				return w.Code
 			}
 			// The query strings serve only to make the map keys distinct.

@@ -58,7 +58,7 @@ func (a *serverAgent) buildServer(ctx context.Context, c loop.Clock, ls *listene
 	}
 	a.lan = a.newLAN(c, core.Pool, ls.gossip)
 	d := newDriver(core, a.lan, func(err error) { a.fail(a.recordDivergence(err)) }, a.log)
-	d.onRecoveryDone = a.renamePeersFile
+	d.onRecoveryDone, d.onSecurity = a.renamePeersFile, a.enforce
 	a.driver = d
 	a.datacenters = a.newDatacenters(ctx)
 	a.cluster = localCluster{&dns.Snapshot{State: d.catalog, Datacenter: a.cfg.Node.Datacenter, Elsewhere: a.failoverTargets}, d}
@@ -86,7 +86,6 @@ func (a *serverAgent) serveServerPort(ctx context.Context, l net.Listener) {
 		handler = a.aclGuard.InternalHandler(handler)
 		a.spawn(func() { a.aclGuard.Run(ctx) })
 	}
-	a.spawn(func() { a.watchACLs(ctx) })
 	a.spawn(func() { a.migrateExternalNodes(ctx) })
 	if a.cfg.Autopilot.Configured {
 		a.spawn(func() { a.initAutopilot(ctx) })
@@ -96,7 +95,7 @@ func (a *serverAgent) serveServerPort(ctx context.Context, l net.Listener) {
 		return st.Address, a.driver.Now() - st.LeaderSince
 	}, handler)
 	if a.aclGuard == nil {
-		handler = transport.WithoutACLs(a.checkACLMode, handler)
+		handler = transport.WithoutACLs(a.aclRefusal, handler)
 	}
 	handler = transport.RequireOwnCluster(a.driver.core.Status, a.datacenters.RequireAcceptedCluster(handler))
 	port := transport.NewPort(l, limit.SystemFiles().ServerPortConns(transport.MaxAgentConns+transport.ReservedConns), handler, a.driver.receive, a.log)
@@ -135,7 +134,6 @@ func (a *serverAgent) newServer(now time.Duration) (*server.Server, error) {
 		}
 		cfg.CommitMark = readMark(a.data.LogDisk())
 	}
-	a.aclMode.startedEmpty = stored.Hard.Cluster == 0
 	return server.New(now, cfg, stored, snapshot)
 }
 
@@ -166,7 +164,7 @@ func (a *serverAgent) serverConfig() server.Config {
 	raftCfg.HeartbeatInterval = a.cfg.Raft.Heartbeat
 	return server.Config{
 		ID: raft.NodeID(a.nodeID), Name: a.cfg.Node.Name, Datacenter: a.cfg.Node.Datacenter,
-		Addr:  a.serverAddr(),
+		Addr: a.serverAddr(), DataDir: a.data.Path(datadir.Root), Security: a.enforcer.current.Load().Record,
 		Build: a.opts.Version, Tags: a.neighborTags(a.readGeneration()),
 		Bootstrap: a.cfg.Server.BootstrapExpect == 1, Expect: a.expectedServers(), HoldBootstrap: a.hasJoinTargets(),
 		Raft: raftCfg, Gossip: a.gossipConfig(),

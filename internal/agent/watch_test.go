@@ -15,7 +15,7 @@ func TestHashQueryBlocksUntilServiceChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer a.Stop()
-	h := a.api
+	h := a.routes
 	send := func(method, path, body string) *httptest.ResponseRecorder {
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader(body)))

@@ -20,6 +20,7 @@ type ClusterStatus struct {
 	Agent      string    `json:",omitempty"` // the node whose view this is
 	Time       time.Time // that node's clock
 	Quorum     Quorum
+	Refusal    string `json:",omitempty"` // why a guard is stopping that node, and the way out
 
 	FailedNodes    []Failure       // nodes that gossip has declared failed
 	UnhealthyNodes []Failure       // other nodes with a failing node check, or in maintenance

@@ -96,10 +96,8 @@ var (
 		Safe, "the permission is withdrawn"})
 	ReplicationReset = declare(Kind{"acl-replication-reset", operator, "permission to drop replicated ACLs", "an index",
 		Safe, "the permission is withdrawn"})
-	ACLInUse = declare(Kind{"acl-in-use", server, "whether the cluster checks tokens", "true or false",
-		Costly, "a server started without ACLs may serve data"})
-	PeerSettings = declare(Kind{"server-settings.json", anyAgent, "the servers' strictest security settings", "JSON",
-		Costly, "the agent learns the settings again"})
+	Security = declare(Kind{"server-settings.json", anyAgent, "the last known security mode", "JSON, version 2",
+		Costly, "the agent relies on its own settings until it learns the mode again"})
 )
 
 // Files that the agent only looks for, in order to report a mistake.
@@ -107,6 +105,10 @@ var (
 	MisplacedPeers = File{name: "peers.json"}
 	ConsulLogs     = []File{{name: "raft/raft.db"}, {name: "raft/wal"}} // Consul's two log backends
 )
+
+// ACLInUse is where release a62e9952 recorded that the cluster checks tokens. The agent moves
+// that to Security.
+var ACLInUse = File{name: "acl-in-use"}
 
 // Directories, for use with [Dir.Path].
 var (

@@ -34,7 +34,7 @@ type Input struct {
 // may not read all nodes, it also visits the other instances of the failing services.
 func Diagnose(in Input) apitypes.ClusterStatus {
 	s := apitypes.ClusterStatus{
-		Quorum:      in.Quorum(),
+		Quorum: in.Quorum(), Refusal: in.refusal(),
 		FailedNodes: []apitypes.Failure{}, UnhealthyNodes: []apitypes.Failure{}, Services: []apitypes.ServiceStatus{},
 		NoCatalog: in.Catalog == nil,
 		Filtered:  !in.mayReadAll(acl.Node) || !in.Caller.May(acl.Request{Resource: acl.Service, Access: acl.Read, Name: in.Service, Tree: in.Service == ""}),
@@ -65,7 +65,7 @@ func level(s apitypes.ClusterStatus, oneService bool) string {
 		worstService = s.Services[0].Status
 	}
 	switch {
-	case !s.Quorum.OK, worstService == catalog.Critical:
+	case !s.Quorum.OK, s.Refusal != "", worstService == catalog.Critical:
 		return apitypes.LevelCritical
 	case worstService == catalog.Warning, s.NoCatalog, len(s.FailedNodes) > 0,
 		len(s.UnhealthyNodes) > 0 && s.UnhealthyNodes[0].Status != apitypes.InMaintenance,

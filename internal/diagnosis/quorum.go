@@ -8,6 +8,7 @@ import (
 
 	"praetor/internal/acl"
 	"praetor/internal/apitypes"
+	"praetor/internal/guard"
 	"praetor/internal/roster"
 	"praetor/raft"
 	"praetor/swim"
@@ -30,7 +31,9 @@ type Cluster struct {
 	Config       raft.Configuration // empty until the server is in a cluster
 	Leader       raft.NodeID        // "" if none is known
 	Unresponsive []raft.NodeID      // servers that have stopped responding to the leader
-	Blocked      string             // what the server is waiting for, if it knows
+	Waiting      string             // what a server that is in no cluster is waiting for
+
+	Refusal string // the message of a guard that is stopping the agent; see package guard
 }
 
 // The values of apitypes.QuorumServer.State.
@@ -94,10 +97,24 @@ func (in *Input) Quorum() apitypes.Quorum {
 		q.Needed = expected
 	}
 	q.Summary, q.Advice = in.explain(q, expected > 0, empty)
-	if !q.OK && in.Blocked != "" && in.mayReadAll(acl.Node) { // it may name servers
-		q.Advice = in.Blocked
+	switch {
+	case q.OK:
+	case in.Refusal != "":
+		q.Advice = in.refusal()
+	case in.Waiting != "" && in.mayReadAll(acl.Node): // it may name servers
+		q.Advice = in.Waiting
 	}
 	return q
+}
+
+// refusal returns in.Refusal. That names members and files, so a caller who may not read all
+// nodes learns only which guard it comes from.
+func (in *Input) refusal() string {
+	if in.Refusal == "" || in.mayReadAll(acl.Node) {
+		return in.Refusal
+	}
+	g, _ := guard.Of(in.Refusal)
+	return fmt.Sprintf("the guard %q is stopping this agent; its log has the cause and the way out", g.Name)
 }
 
 func (in *Input) leaderAddress() string {

@@ -95,6 +95,16 @@ func (s *State) SyncSoon(now, within time.Duration) {
 	st.nextFullSync = min(st.nextFullSync, st.requestedSyncAt)
 }
 
+// resyncWindow is the period over which a small cluster's nodes spread their Resync.
+const resyncWindow = 2 * time.Second
+
+// Resync is like SyncSoon, for a catalog that may have been replaced. Earlier failures say
+// nothing about that catalog, so it also ends the backoff.
+func (s *State) Resync(now time.Duration) {
+	s.sync.failures, s.sync.retryAt = 0, 0
+	s.SyncSoon(now, resyncWindow*time.Duration(max(1, s.sync.intervalScale)))
+}
+
 // Syncing reports whether a service or its checks have unsynced changes and no call has
 // failed recently. A serviceID of "" means the node.
 func (s *State) Syncing(serviceID string) bool {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"praetor/internal/lib/shell"
 	"praetor/raft"
 	"praetor/swim"
 )
@@ -27,8 +28,10 @@ import (
 // with the same name, ID or address, as happens when a machine is reinstalled.
 //
 // A cluster that has lost its quorum can be recovered by an operator, which starts a
-// new epoch. A client records the newest epoch that it has seen, so that servers that
-// come back with state from before the recovery do not serve its requests.
+// new epoch. A client records its epoch, so that servers that come back with state from
+// before the recovery do not serve its requests. A recovery drill on a copy of the data also
+// starts an epoch, so the client moves to a later one only if one of its own servers has, or
+// if they no longer have a live majority.
 type ClusterIdentity struct {
 	Identity
 	Servers []KnownServer // the cluster's last known servers
@@ -43,6 +46,16 @@ type KnownServer struct {
 // Equal reports whether ci and other have the same identity and servers.
 func (ci ClusterIdentity) Equal(other ClusterIdentity) bool {
 	return ci.Identity == other.Identity && slices.Equal(ci.Servers, other.Servers)
+}
+
+// AsMembers returns gossip entries for servers of the agent's cluster.
+func (ci ClusterIdentity) AsMembers(servers []KnownServer, datacenter string) (members []swim.Member) {
+	tags := map[string]string{TagRole: RoleServer, TagDatacenter: datacenter}
+	ci.SetTags(tags)
+	for _, s := range servers {
+		members = append(members, swim.Member{Name: s.Name, ID: s.ID, Addr: s.Addr, Tags: tags})
+	}
+	return members
 }
 
 // gossipServer is a server's gossip entry together with its parsed tags.
@@ -64,17 +77,42 @@ func (ci *ClusterIdentity) update(servers []gossipServer) {
 		}
 	}
 	for _, s := range servers {
-		if ci.isOwnLiveServer(s) && s.Epoch > ci.Epoch {
+		if s.isLive() && s.Cluster == ci.Cluster && s.Epoch > ci.Epoch && ci.mayAdvance(s.Epoch, servers) {
 			*ci = ClusterIdentity{Identity: s.Identity}
 		}
 	}
 	ci.recordServers(servers)
 }
 
-// isOwnLiveServer reports whether s is live, belongs to the agent's cluster, and has
-// not missed a recovery.
+// mayAdvance reports whether the agent may move to a later epoch of its cluster.
+func (ci *ClusterIdentity) mayAdvance(epoch raft.Epoch, servers []gossipServer) bool {
+	live := 0
+	for _, known := range ci.Servers {
+		is := func(match func(gossipServer) bool) bool {
+			return slices.ContainsFunc(servers, func(s gossipServer) bool { return s.ID == known.ID && match(s) })
+		}
+		if is(ci.isOwnLiveServer) {
+			live++
+		} else if is(func(s gossipServer) bool { return s.Identity == Identity{ci.Cluster, epoch} }) {
+			return true
+		}
+	}
+	return live <= len(ci.Servers)/2
+}
+
+// isOwnLiveServer reports whether s is live and in the agent's cluster and epoch.
 func (ci *ClusterIdentity) isOwnLiveServer(s gossipServer) bool {
-	return s.isLive() && ci.Cluster != 0 && ci.Accepts(s.Identity)
+	return s.isLive() && ci.Cluster != 0 && s.Identity == ci.Identity
+}
+
+// serversIn returns the members that are servers of a datacenter.
+func serversIn(members []swim.Member, datacenter string) (servers []gossipServer) {
+	for _, m := range members {
+		if m.Tags[TagRole] == RoleServer && m.Tags[TagDatacenter] == datacenter {
+			servers = append(servers, gossipServer{m, ParseAgent(m)})
+		}
+	}
+	return servers
 }
 
 // largestCluster returns the cluster with the most live servers, or 0 if there is none.
@@ -119,7 +157,7 @@ func (ci *ClusterIdentity) recordServers(servers []gossipServer) {
 	var current []KnownServer
 	live := 0
 	for _, s := range servers {
-		if ci.Cluster != 0 && ci.Accepts(s.Identity) && !s.State.Gone() {
+		if ci.Cluster != 0 && s.Identity == ci.Identity && !s.State.Gone() {
 			current = append(current, KnownServer{s.ID, s.Name, s.Member.Addr})
 		}
 		if ci.isOwnLiveServer(s) {
@@ -142,23 +180,47 @@ func (ci *ClusterIdentity) recordServers(servers []gossipServer) {
 // maxKnownServers limits the number of servers that an agent records.
 const maxKnownServers = 64
 
-// foreignWarning returns the message for ServerList.ForeignWarning.
-func (ci *ClusterIdentity) foreignWarning(servers []gossipServer) string {
-	i := slices.IndexFunc(servers, func(s gossipServer) bool { return s.isLive() && s.Cluster != 0 && s.Cluster != ci.Cluster })
+// Strangers describes live servers that a client does not use, because they belong to another
+// cluster or have missed a recovery of its own.
+type Strangers struct {
+	Warning string // for operators; "" if there are no such servers
+	// Awaited lists the agent's own servers that may return, if none of them is alive.
+	Awaited []KnownServer
+	Foreign netip.AddrPort // the gossip address of a server of another cluster, if there is one
+}
+
+// strangers returns the value for ServerList.Strangers. file is where the agent stores ci.
+func (ci *ClusterIdentity) strangers(servers []gossipServer, file string) (found Strangers) {
+	hasOwn := slices.ContainsFunc(servers, ci.isOwnLiveServer)
+	i := slices.IndexFunc(servers, func(s gossipServer) bool {
+		return s.isLive() && s.Cluster != 0 && (s.Cluster != ci.Cluster || s.Epoch < ci.Epoch && !hasOwn)
+	})
 	if ci.Cluster == 0 || i < 0 {
-		return ""
+		return found
 	}
-	msg := fmt.Sprintf("%s at %v belongs to another cluster (%x, not this agent's %x) and will not be used",
-		servers[i].Name, servers[i].Member.Addr, uint64(servers[i].Cluster), uint64(ci.Cluster))
-	if slices.ContainsFunc(servers, ci.isOwnLiveServer) {
-		return msg
+	s := servers[i]
+	found.Warning = fmt.Sprintf("%s at %v belongs to another cluster (%x, not this agent's %x) and will not be used",
+		s.Name, s.Member.Addr, uint64(s.Cluster), uint64(ci.Cluster))
+	if s.Cluster == ci.Cluster {
+		found.Warning = fmt.Sprintf("%s at %v has missed a recovery that this agent has seen (epoch %v) and will not be used",
+			s.Name, s.Member.Addr, ci.Epoch)
+	} else {
+		found.Foreign = s.Member.Addr
+	}
+	if hasOwn {
+		return found
 	}
 	var names []string
 	for _, old := range ci.Servers {
 		if !slices.ContainsFunc(servers, func(s gossipServer) bool { return ci.provesGone(old, s) }) {
-			names = append(names, old.Name)
+			found.Awaited, names = append(found.Awaited, old), append(names, old.Name)
 		}
 	}
-	return fmt.Sprintf("%s; none of this agent's own servers is alive: restart %s or, if they are permanently gone and the other cluster replaces them, run 'praetor force-leave' for each of them to switch all agents over",
-		msg, strings.Join(names, ", "))
+	wayOut := "restart this agent"
+	if file != "" {
+		wayOut = fmt.Sprintf("stop this agent and run 'rm %s'", shell.Quote(file))
+	}
+	found.Warning += fmt.Sprintf("; none of this agent's own servers is alive: restart %s or, if they are permanently gone, %s",
+		strings.Join(names, ", "), wayOut)
+	return found
 }

@@ -83,7 +83,14 @@ func TestClientStaysWithItsCluster(t *testing.T) {
 			s1=7/dead s2=7.a s3=7/dead               -> 7.a: 2
 			s1=7 s2=7.a s3=7                         -> 7.a: 2 1 3
 			s1=7 s2=7.a/dead s3=7                    -> 7.a: 1 3
-			s1=7.b s2=7.a s3=7                       -> 7.b: 1 2 3`,
+			s1=7.b s2=7.a/dead s3=7                  -> 7.b: 1 3`,
+		"the servers of a recovery drill do not attract the client": `
+			s1=7 s2=7 s3=7                           -> 7: 1 2 3
+			s1=7 s2=7 s3=7 s6=7.a s7=7.a             -> 7: 1 2 3
+			s1=7 s2=7 s3=7/dead s6=7.a s7=7.a        -> 7: 1 2`,
+		"a recovery by one of the client's servers does, even if the others return": `
+			s1=7 s2=7 s3=7                           -> 7: 1 2 3
+			s1=7 s2=7 s3=7.a                         -> 7.a: 3 1 2`,
 		"a server that was recovered by mistake is wiped and joins the others again": `
 			s1=7 s2=7 s3=7.a                         -> 7.a: 3 1 2
 			s1=7 s2=7 s3=0                           -> 7: 1 2`,
@@ -122,8 +129,8 @@ func TestClientWarnsAboutForeignServers(t *testing.T) {
 		{"s1=7/dead s2=7/left s3=9", "restart s1 or, if they are permanently gone"},
 	} {
 		l.Update(parseServers(t, c.gossip), "dc1", "")
-		if got := l.ForeignWarning(); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
-			t.Errorf("%s: ForeignWarning() = %q, want it to contain %q", c.gossip, got, c.want)
+		if got := l.Strangers().Warning; !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%s: Strangers().Warning = %q, want it to contain %q", c.gossip, got, c.want)
 		}
 	}
 	if addrs := l.Addrs(); len(addrs) > 0 {

@@ -13,11 +13,12 @@ import (
 // zero value is an empty list.
 type ServerList struct {
 	OwnCluster ClusterIdentity // persist this, and restore it before the first Update
+	File       string          // where OwnCluster is persisted; it appears in advice to operators
 
 	addrs                []netip.AddrPort
 	servers              []forward.Server
 	hasUnclusteredServer bool
-	foreignWarning       string
+	strangers            Strangers
 }
 
 // Update rebuilds the list from the members of the gossip pool. The order depends on
@@ -30,12 +31,7 @@ type ServerList struct {
 // server with an older epoch may still be catching up after a recovery, and rejects
 // requests until it has caught up.
 func (l *ServerList) Update(members []swim.Member, datacenter, clientID string) {
-	var servers []gossipServer
-	for _, m := range members {
-		if a := ParseAgent(m); a.Server && a.Datacenter == datacenter {
-			servers = append(servers, gossipServer{m, a})
-		}
-	}
+	servers := serversIn(members, datacenter)
 	l.OwnCluster.update(servers)
 	var own, fallback, failed []netip.AddrPort
 	l.hasUnclusteredServer = false
@@ -43,6 +39,7 @@ func (l *ServerList) Update(members []swim.Member, datacenter, clientID string) 
 		switch {
 		case l.OwnCluster.isOwnLiveServer(s):
 			own = append(own, s.Agent.Addr)
+		case s.Epoch > l.OwnCluster.Epoch:
 		case s.isLive() && (!s.HasClusterTag || s.Cluster != 0 && s.Cluster == l.OwnCluster.Cluster):
 			fallback = append(fallback, s.Agent.Addr)
 		case s.isLive() && s.Cluster == 0:
@@ -51,7 +48,7 @@ func (l *ServerList) Update(members []swim.Member, datacenter, clientID string) 
 			failed = append(failed, s.Agent.Addr)
 		}
 	}
-	l.foreignWarning = l.OwnCluster.foreignWarning(servers)
+	l.strangers = l.OwnCluster.strangers(servers, l.File)
 	l.addrs, l.servers = slices.Concat(rotate(own, clientID), rotate(fallback, clientID)), nil
 	// Avoid every server after the first nonempty group, which is own or else fallback.
 	for i, addr := range slices.Concat(l.addrs, rotate(failed, clientID)) {
@@ -77,9 +74,8 @@ func (l *ServerList) Servers() []forward.Server { return l.servers }
 // bootstrap or join a cluster.
 func (l *ServerList) ClusterForming() bool { return len(l.addrs) == 0 && l.hasUnclusteredServer }
 
-// ForeignWarning returns a message for operators about servers that are ignored because
-// they belong to another cluster, or "" if there are none.
-func (l *ServerList) ForeignWarning() string { return l.foreignWarning }
+// Strangers describes the live servers that the client does not use.
+func (l *ServerList) Strangers() Strangers { return l.strangers }
 
 // hashID returns a stable hash of id.
 func hashID(id string) int {

@@ -204,6 +204,10 @@ func (s *Server) nextConfigFromGossip(now time.Duration) (raft.Configuration, st
 		case c.Contains(id) || !a.Addr.IsValid() || now < s.duties.readdAfter[id]:
 		case foreign:
 			s.warnRejected(now, m, "cannot be added because it belongs to another cluster (%x, not %x); to move it to this cluster, stop it and wipe its data directory", uint64(a.Cluster), uint64(s.raft.Cluster()))
+		case s.isStranger(m):
+			s.warnRejected(now, m, "cannot be added because it comes from a recovery (epoch %v) that this cluster did not take part in", a.Epoch)
+		case securityMismatch(s.security.Record, m) != "":
+			s.warnRejected(now, m, "cannot be added because %s", securityMismatch(s.security.Record, m))
 		case s.tooOldToJoin(a):
 			s.warnRejected(now, m, "cannot be added because it runs version %s, which does not support all commands in the log; upgrade it", a.Build)
 		case a.Bootstrap && a.Cluster == 0:

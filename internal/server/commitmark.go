@@ -73,10 +73,10 @@ func (s *Server) cutLogReason() string {
 	lost := fmt.Sprintf("the Raft log has been cut: it ends at index %d, and lacks entry %v, which raft/committed records as stored",
 		s.raft.LastIndex(), s.cfg.CommitMark.Position)
 	if !s.inCluster() {
-		return lost + ". Start the other servers; if none has the data, remove the raft directory to start without it"
+		return lost + ". Start the other servers; if none has the data, stop this server and " + s.wipeAdvice()
 	}
 	return lost + ". This server does not vote or serve reads until it has caught up. Start the other servers; " +
-		"if too few are intact, accept the loss with 'praetor operator raft recover'"
+		"if too few are intact, accept the loss: stop this server and " + s.recoverAdvice()
 }
 
 // resumeFromDisk applies the log up to Config.CommitMark. If no command follows the

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"time"
 
+	"praetor/internal/security"
 	"praetor/internal/state"
 	"praetor/raft"
 	"praetor/swim"
@@ -20,6 +21,7 @@ type Config struct {
 	Build      string            // program version, advertised in gossip
 	Tags       map[string]string // additional gossip tags; see SetTags
 	Level      state.Level       // highest supported command level; 0 means NewestLevel
+	DataDir    string            // appears in advice to operators; the core opens no file
 
 	Bootstrap bool // bootstrap a single-server cluster
 	Expect    int  // bootstrap once this many servers are known; 0 means never
@@ -33,8 +35,9 @@ type Config struct {
 	// server was down.
 	DiscoveryTimeout time.Duration
 
-	Recovery   *Recovery  // non-nil if an operator has requested a recovery
-	CommitMark CommitMark // the last result of Server.CommitMark before the restart, if any
+	Recovery   *Recovery       // non-nil if an operator has requested a recovery
+	CommitMark CommitMark      // the last result of Server.CommitMark before the restart, if any
+	Security   security.Record // the last Effects.Security before the restart, if any
 
 	Raft   raft.Config // ID, Rand and Trace are filled in
 	Gossip swim.Config // Name, ID, Tags, Rand and Trace are filled in

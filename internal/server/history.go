@@ -1,59 +1,25 @@
 package server
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
-	"praetor/internal/roster"
 	"praetor/internal/state"
 	"praetor/raft"
 )
 
 // HistoryConfig configures the history of health and keys.
 type HistoryConfig struct {
-	// Disabled keeps the cluster below state.HistoryLevel, so that it can still be
-	// downgraded. It has no effect once the history has started.
+	// Disabled keeps the cluster from raising its level by itself, so that it can still be
+	// downgraded; see levelBlocker. It does not stop a history that has started.
 	Disabled bool
 	// Limits take effect while this server is the leader. The zero value means
 	// state.DefaultHistoryLimits.
 	Limits state.HistoryLimits
 }
 
-// historyBlocker returns the reason that the history must not start although all servers
-// in the configuration support it, or "". Unlike other features, the history starts
-// without anybody asking for it, and then locks out older servers. It therefore also
-// waits for servers that are not in the configuration yet, or not anymore.
-func (s *Server) historyBlocker() string {
-	expect := s.cfg.Expect
-	for _, m := range s.Pool.Members() {
-		if m.Tags[roster.TagRole] != roster.RoleServer || m.State.Gone() {
-			continue
-		}
-		switch a := roster.ParseAgent(m); {
-		case a.Datacenter != s.cfg.Datacenter || a.Cluster != 0 && a.Cluster != s.raft.Cluster():
-		case a.Level < state.HistoryLevel:
-			return fmt.Sprintf("%s runs version %s, which does not support it: upgrade that server, or use 'praetor force-leave' if it is gone", m.Name, a.Build)
-		case m.Tags[roster.TagNoHistory] != "":
-			return fmt.Sprintf("it is disabled in the configuration of %s", m.Name)
-		default:
-			expect = max(expect, a.Expect)
-		}
-	}
-	if c := s.raft.Config(); len(c.Voters)+len(c.Learners) < expect {
-		return fmt.Sprintf("the cluster has %d servers, but bootstrap_expect is %d", len(c.Voters)+len(c.Learners), expect)
-	}
-	return ""
-}
-
 // recordsHistory reports whether the leader may propose commands of state.HistoryLevel.
-func (s *Server) recordsHistory() bool {
-	if max(s.machine.View.Level, s.duties.proposedLevel) >= state.HistoryLevel {
-		return true
-	}
-	// The Status may be out of date, but spares each write a scan of the members.
-	return s.Status() != nil && s.Status().Level >= state.HistoryLevel && s.clusterLevel() >= state.HistoryLevel
-}
+func (s *Server) recordsHistory() bool { return s.supports(state.HistoryLevel) }
 
 // stamp returns cmds with an envelope around each command that may add to the history.
 func (s *Server) stamp(now time.Duration, accessor string, cmds [][]byte) [][]byte {

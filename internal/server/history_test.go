@@ -101,7 +101,7 @@ func TestLeaderWarnsThatHistoryCannotBeDisabled(t *testing.T) {
 	g.nodes[2].cfg.History.Disabled = true
 	g.mustApply(g.nodes[0], TransferCommand("id-3"))
 	g.advance(time.Second)
-	if trace := strings.Join(g.nodes[2].trace, "\n"); strings.Count(trace, "enabled = false has no effect") != 1 {
+	if trace := strings.Join(g.nodes[2].trace, "\n"); strings.Count(trace, "enabled = false does not stop the history") != 1 {
 		t.Errorf("want one warning in the trace:\n%s", trace)
 	}
 }

@@ -102,7 +102,7 @@ func (s *Server) runDuties(now time.Duration) {
 		d.timers = newTimers()
 		d.timers.start(now, s.machine.View.KV.Timers())
 		if s.cfg.History.Disabled && s.machine.View.History.Recording() {
-			s.warn(now, "history: enabled = false has no effect, because the cluster has already started recording")
+			s.warn(now, "history: enabled = false does not stop the history, because the cluster has already started recording")
 		}
 	}
 	if d.nextFullReconcile <= now {
@@ -116,4 +116,5 @@ func (s *Server) runDuties(now time.Duration) {
 	s.abortIdleRestore(now)
 	s.expireTimers(now)
 	s.sweepHistory(now)
+	s.recordSecurity(now)
 }

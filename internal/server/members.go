@@ -29,6 +29,7 @@ func (s *Server) tags() map[string]string {
 	}
 	maps.Copy(t, s.cfg.Tags)
 	s.identity().SetTags(t)
+	roster.SetModeTags(t, s.security.Mode)
 	return t
 }
 
@@ -42,7 +43,7 @@ func (s *Server) identity() roster.Identity {
 
 // SetTags replaces Config.Tags. The caller must not modify tags afterward.
 func (s *Server) SetTags(now time.Duration, tags map[string]string) {
-	s.cfg.Tags = tags
+	s.cfg.Tags, s.security.stale = tags, true
 	s.Pool.SetTags(now, s.tags())
 }
 
@@ -108,9 +109,18 @@ func (s *Server) nameOf(id raft.NodeID) string {
 	return string(id)
 }
 
-// memberOf returns the gossip member with a server's ID.
+// memberOf returns the gossip member with a server's ID. If a recovered copy of that server is
+// in the pool too, it returns the original while that is alive.
 func (s *Server) memberOf(id raft.NodeID) (swim.Member, bool) {
-	return s.Pool.MemberByID(string(id))
+	m, known := s.Pool.MemberByID(string(id))
+	if m.Tags[roster.TagEpoch] != "" && s.isStranger(m) {
+		for _, original := range s.Pool.Members() {
+			if original.ID == m.ID && original.State.Live() && !s.isStranger(original) {
+				return original, true
+			}
+		}
+	}
+	return m, known
 }
 
 // memberChanged handles a membership event and queues the member for reconciliation.
@@ -122,13 +132,11 @@ func (s *Server) memberChanged(e swim.Event) {
 	d.dirty[e.Member.Name] = true
 	s.recordReaped(e)
 	s.membersChanged = true
-	// Recompute gossipEpoch only if it is, or may become, later than the log's epoch.
-	if max(roster.ParseAgent(e.Member).Epoch, s.gossipEpoch) > s.raft.Epoch() {
-		s.updateGossipEpoch()
-	}
+	// Scan the members only if some report is, or may become, later than the log's epoch.
+	s.epochs.stale = s.epochs.stale || max(roster.ParseAgent(e.Member).Epoch, s.epochs.latest().epoch) > s.raft.Epoch()
 	if a := roster.ParseAgent(e.Member); a.Server && a.Addr.IsValid() {
 		id := raft.NodeID(e.Member.ID)
-		d.serversChanged = true
+		d.serversChanged, s.security.stale = true, true
 		if m, ok := s.memberOf(id); ok { // e may refer to the old name of a renamed server
 			a = roster.ParseAgent(m)
 		}

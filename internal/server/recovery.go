@@ -8,9 +8,7 @@ import (
 
 	"praetor/internal/lib/wire"
 	"praetor/internal/roster"
-	"praetor/internal/state"
 	"praetor/raft"
-	"praetor/swim"
 )
 
 // Recovery is an operator's request to continue with the given servers after the
@@ -30,6 +28,8 @@ import (
 type Recovery struct {
 	Members raft.Configuration
 	Unix    int64 // wall-clock time, used to order recoveries
+	// RequestedUnix is when the operator made the request, or 0 if that is unknown.
+	RequestedUnix int64
 }
 
 func (r *Recovery) peers() []raft.Peer {
@@ -260,8 +260,8 @@ func (s *Server) recoveryBlocker(now time.Duration, others []raft.NodeID, member
 		}
 	}
 	if names := s.recoveredServers(); len(names) > 0 {
-		return fmt.Sprintf("refused, because the cluster was already recovered (epoch %v) and this server lacks what was written since. Start %s; if it is lost too, run 'praetor force-leave' for it",
-			s.knownEpoch(), strings.Join(names, ", "))
+		return fmt.Sprintf("refused, because the cluster was already recovered (epoch %v) and this server lacks what was written since. Start %s; if it is lost too, stop this server and %s",
+			s.knownEpoch(), strings.Join(names, ", "), s.recoverAdvice())
 	}
 	if need := len(members.Voters)/2 + 1; running < need {
 		return fmt.Sprintf("waiting for %d of the %d listed voters to be running", need, len(members.Voters))
@@ -292,63 +292,18 @@ func (s *Server) dropRecovery(now time.Duration, term raft.Term) {
 
 func (s *Server) endRecovery(outcome RecoveryOutcome) { s.recovery, s.out.Recovery = nil, outcome }
 
-// updateGossipEpoch recomputes gossipEpoch. A server counts even if it has failed or
-// was forced to leave, because it could return and only a later recovery takes
-// precedence over its history. A client agent counts only while it is alive.
-func (s *Server) updateGossipEpoch() {
-	s.gossipEpoch = 0
-	for _, m := range s.Pool.Members() {
-		if a := roster.ParseAgent(m); a.Cluster == s.raft.Cluster() && (m.State.Live() || a.Server && m.State != swim.Pruned) {
-			s.gossipEpoch = max(s.gossipEpoch, a.Epoch)
-		}
-	}
-}
-
-// SetRemoteEpoch records the latest epoch in which another datacenter has seen this
-// server's cluster.
-func (s *Server) SetRemoteEpoch(e raft.Epoch) { s.remoteEpoch = e }
-
-// knownEpoch returns the latest epoch known from Raft, gossip or another datacenter.
-func (s *Server) knownEpoch() raft.Epoch {
-	return max(s.raft.Term().Epoch(), s.gossipEpoch, s.remoteEpoch)
-}
-
-// recoveredServers returns the names of the servers that have a later epoch and may
-// return.
+// recoveredServers returns the names of the servers that have recovered the cluster and stand
+// in the way of another recovery: those that are alive, and those that the operator could not
+// have known about when requesting this one.
 func (s *Server) recoveredServers() (names []string) {
 	for _, m := range s.Pool.Members() {
-		if a := roster.ParseAgent(m); a.Server && a.Cluster == s.raft.Cluster() && a.Epoch > s.raft.Epoch() && !m.State.Gone() {
+		a := roster.ParseAgent(m)
+		if a.Server && a.Cluster == s.raft.Cluster() && a.Epoch > s.raft.Epoch() && !m.State.Gone() &&
+			(m.State.Live() || s.cfg.Recovery.RequestedUnix <= a.Epoch.Unix()) {
 			names = append(names, m.Name)
 		}
 	}
 	return names
-}
-
-// missedRecovery reports whether this server knows of an epoch later than its log's.
-// Other agents advertise that epoch even if the recovered servers are unreachable. Raft
-// persists a later epoch that it learns from a peer. An epoch learned from gossip is
-// not persisted, because any member of the gossip pool could claim one.
-func (s *Server) missedRecovery() bool { return s.inCluster() && s.knownEpoch() > s.raft.Epoch() }
-
-// usableLeader returns the current leader, or "" if a recovery may have superseded that
-// leader's history.
-func (s *Server) usableLeader() raft.NodeID {
-	if s.missedRecovery() {
-		return ""
-	}
-	return s.raft.Leader()
-}
-
-// epochAwareLevel is the first command level whose servers understand epochs, and so
-// stop using their old history after a recovery.
-const epochAwareLevel state.Level = 4
-
-// threatensRecoveredLeader reports whether a message would let a server of an older
-// release depose the leader of a recovered cluster. Such a server adopts the leader's
-// term and then campaigns with the history from before the recovery.
-func (s *Server) threatensRecoveredLeader(m *raft.Message) bool {
-	return m.Term > s.raft.Term() && s.isLeader() && s.raft.Epoch() > 0 && m.Term.Epoch() == s.raft.Epoch() &&
-		s.levelOfServer(m.From) < epochAwareLevel && !s.raft.Config().IsVoter(m.From)
 }
 
 // updateAbstention prevents this server from campaigning while it is unfit to lead: it
@@ -356,24 +311,12 @@ func (s *Server) threatensRecoveredLeader(m *raft.Message) bool {
 // recovery, or is loading a snapshot.
 func (s *Server) updateAbstention(now time.Duration) {
 	unknown := func(p raft.Peer) bool { _, known := s.memberOf(p.ID); return !known }
-	if s.discoveryDeadline > 0 && (now >= s.discoveryDeadline || s.raft.Leader() != "" || !slices.ContainsFunc(s.raft.Config().Voters, unknown)) {
+	if s.discoveryDeadline > 0 && (now >= s.discoveryDeadline || s.raft.Leader() != "" || !s.epochs.hasVoter(unknown)) {
 		s.discoveryDeadline = 0
 	}
 	missed := s.missedRecovery()
 	s.raft.Abstain(missed || s.discoveryDeadline > 0 || s.isSurveying() || s.loading.task != nil && s.loading.task != s.backupLoad)
 	if missed {
-		s.raft.StepDown(now)
+		s.raft.StepDown(now) // ends a campaign; a leader has never missed a recovery
 	}
-}
-
-// blockedReason returns the value for Status.BlockedReason.
-func (s *Server) blockedReason() string {
-	switch {
-	case s.isSurveying() && s.recovery.blockedBy != "":
-		return "recovery: " + s.recovery.blockedBy
-	case s.missedRecovery():
-		return fmt.Sprintf("the cluster was recovered without this server (epoch %v); start the recovered servers, and check that they can reach this one. If they are lost too, recover again",
-			s.knownEpoch())
-	}
-	return ""
 }

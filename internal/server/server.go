@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"praetor/internal/security"
 	"praetor/internal/state"
 	"praetor/raft"
 	"praetor/swim"
@@ -29,9 +30,10 @@ type Effects struct {
 	Responses    []Response    // responses to completed requests
 	swim.Effects               // effects of the gossip pool
 
-	Recovery    RecoveryOutcome // nonzero once Config.Recovery has ended; do not pass it again
-	ReadyToStop bool            // PrepareShutdown has finished, and the driver may stop
-	Fatal       error           // the server cannot continue; stop it and report the error
+	Recovery    RecoveryOutcome  // nonzero once Config.Recovery has ended; do not pass it again
+	Security    *security.Record // the security mode has changed: enforce it, and store it for Config.Security
+	ReadyToStop bool             // PrepareShutdown has finished, and the driver may stop
+	Fatal       error            // the server cannot continue; stop it and report the error
 }
 
 // Server is the core of one server: Raft, gossip, the replicated state, and the leader
@@ -71,8 +73,8 @@ type Server struct {
 
 	membersChanged    bool          // since Status was last updated
 	discoveryDeadline time.Duration // see Config.DiscoveryTimeout; 0 once the wait is over
-	gossipEpoch       raft.Epoch    // this cluster's highest epoch in gossip
-	remoteEpoch       raft.Epoch    // see SetRemoteEpoch
+	epochs            epochEvidence
+	security          securityState
 
 	view       atomic.Pointer[state.View]
 	leaseUntil atomic.Int64 // lease expiry in nanoseconds; the View is current until then
@@ -142,6 +144,8 @@ func (s *Server) startRaft(now time.Duration, stored raft.Stored) (err error) {
 	if err != nil {
 		return fmt.Errorf("server: raft: %w", err)
 	}
+	s.security = securityState{State: security.State{Record: s.cfg.Security}, startedEmpty: !s.inCluster(), stale: true}
+	s.epochs = newEpochEvidence(stored, s.raft.Epoch())
 	s.boot = s.newBootstrap()
 	s.startRecovery(now)
 	s.resumeFromDisk(now, stored)
@@ -212,8 +216,7 @@ func (s *Server) Deadline() time.Duration {
 // ReceivePeer handles a message from another server.
 func (s *Server) ReceivePeer(now time.Duration, from raft.NodeID, b PeerBody) {
 	switch {
-	case b.Raft != nil && s.threatensRecoveredLeader(b.Raft):
-		s.warnRejected(now, swim.Member{ID: string(from), Name: s.nameOf(from), Addr: s.addrOf(from)}, "runs an older release and has a log from before the recovery; stop it and remove its raft directory")
+	case b.Raft != nil && !s.admitsMessage(now, b.Raft):
 	case b.Raft != nil:
 		s.receiveRaft(now, b.Raft)
 	case b.Forward != nil:
@@ -256,6 +259,8 @@ func (s *Server) Effects(now time.Duration) Effects {
 func (s *Server) runUntilIdle(now time.Duration) {
 	s.applyBacklog(now)
 	for s.out.Fatal == nil {
+		s.updateEpochs(now)
+		s.updateSecurity(now)
 		s.runRecovery(now)
 		s.updateAbstention(now)
 		s.checkLeadership(now)

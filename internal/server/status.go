@@ -51,8 +51,8 @@ type Status struct {
 	Level   state.Level
 	Last    raft.Index
 	Members []swim.Member
-	// BlockedReason explains what is blocking a recovery, or that this server has
-	// missed one. Otherwise it is empty.
+	// BlockedReason explains which guard is holding this server back, and the way out. It is
+	// empty if none is.
 	BlockedReason string
 }
 
@@ -115,6 +115,19 @@ func (s *Server) matchesStatus(st *Status) bool {
 		st.Term == s.raft.Term() && st.Role == s.raft.Role() && st.Leader == s.raft.Leader() &&
 		st.ConfigIndex == s.raft.ConfigIndex() && st.configTerm == s.raft.ConfigTerm() && !s.membersChanged &&
 		st.BlockedReason == s.blockedReason()
+}
+
+// blockedReason returns the value for Status.BlockedReason.
+func (s *Server) blockedReason() string {
+	switch {
+	case !s.inCluster() && s.security.keptOut != "":
+		return s.security.keptOut
+	case s.isSurveying() && s.recovery.blockedBy != "":
+		return "recovery: " + s.recovery.blockedBy
+	case s.missedRecovery():
+		return s.missedRecoveryReason()
+	}
+	return s.divergenceReason()
 }
 
 // Check returns an error describing a violated Raft invariant, or nil. It reads the

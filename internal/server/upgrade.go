@@ -47,10 +47,45 @@ func (s *Server) lowestLevelServer() (id raft.NodeID, level state.Level) {
 // of them must have supported the commands in the log.
 func (s *Server) clusterLevel() state.Level {
 	_, level := s.lowestLevelServer()
-	if level >= state.HistoryLevel && s.machine.View.Level < state.HistoryLevel && s.historyBlocker() != "" {
-		level = state.HistoryLevel - 1
+	for level >= state.HistoryLevel && level > s.machine.View.Level && s.levelBlocker(level) != "" {
+		level--
 	}
 	return max(level, s.machine.View.Level)
+}
+
+// supports reports whether the leader may propose commands of the given level.
+func (s *Server) supports(level state.Level) bool {
+	if max(s.machine.View.Level, s.duties.proposedLevel) >= level {
+		return true
+	}
+	// The Status may be out of date, but spares each write a scan of the members.
+	return s.Status() != nil && s.Status().Level >= level && s.clusterLevel() >= level
+}
+
+// levelBlocker returns the reason that the cluster must not enter a level although all servers
+// in the configuration support it, or "". From state.HistoryLevel on, a cluster enters a level
+// without anybody asking for it, and then locks out older servers. It therefore also waits
+// for servers that are not in the configuration yet, or not anymore.
+func (s *Server) levelBlocker(level state.Level) string {
+	expect := s.cfg.Expect
+	for _, m := range s.Pool.Members() {
+		if m.Tags[roster.TagRole] != roster.RoleServer || m.State.Gone() {
+			continue
+		}
+		switch a := roster.ParseAgent(m); {
+		case a.Datacenter != s.cfg.Datacenter || s.isStranger(m):
+		case a.Level < level:
+			return fmt.Sprintf("%s runs version %s, which does not support it: upgrade that server, or use 'praetor force-leave' if it is gone", m.Name, a.Build)
+		case m.Tags[roster.TagNoHistory] != "":
+			return fmt.Sprintf("it is disabled in the configuration of %s", m.Name)
+		default:
+			expect = max(expect, a.Expect)
+		}
+	}
+	if c := s.raft.Config(); len(c.Voters)+len(c.Learners) < expect {
+		return fmt.Sprintf("the cluster has %d servers, but bootstrap_expect is %d", len(c.Voters)+len(c.Learners), expect)
+	}
+	return ""
 }
 
 // checkLevel returns nil if all servers support the commands. Otherwise the error names
@@ -62,7 +97,7 @@ func (s *Server) checkLevel(cmds ...[]byte) error {
 	}
 	id, level := s.lowestLevelServer()
 	if level >= need {
-		return fmt.Errorf("history has not started, because %s", s.historyBlocker())
+		return fmt.Errorf("history has not started, because %s", s.levelBlocker(need))
 	}
 	m, known := s.memberOf(id)
 	if !known {

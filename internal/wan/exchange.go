@@ -185,6 +185,9 @@ func (d *Directory) Receive(m Message) bool {
 		}
 		return false
 	}
+	if dc := d.datacenters[strings.ToLower(m.Datacenter)]; dc != nil && !fromLocal && m.Epoch > dc.Epoch && d.hasMajority(dc) {
+		return false // the sender comes from a recovery drill
+	}
 	// Check which cluster the sender has bound to our own datacenter's name.
 	if i := slices.IndexFunc(m.Bindings, func(b Binding) bool { return d.isLocal(b.Name) }); i >= 0 {
 		switch b := m.Bindings[i]; {
@@ -209,6 +212,20 @@ func (d *Directory) Receive(m Message) bool {
 	}
 	d.refresh()
 	return true
+}
+
+// hasMajority reports whether most servers of a datacenter's bound cluster and epoch are alive.
+// Such a cluster needs no recovery, so servers in a later epoch do not replace it.
+func (d *Directory) hasMajority(dc *datacenter) bool {
+	live, all := 0, 0
+	for _, m := range d.members {
+		if a := roster.ParseAgent(m); dc.hasName(a.Datacenter) && a.Identity == dc.Identity && !m.State.Gone() {
+			if all++; m.State.Live() {
+				live++
+			}
+		}
+	}
+	return live > all/2
 }
 
 // Rejection returns the reason that other datacenters reject this cluster, or nil.

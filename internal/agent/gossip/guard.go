@@ -100,8 +100,10 @@ func NewGuard(e Encryption, log *slog.Logger) (*Guard, error) {
 }
 
 // SetRejectPlaintext sets whether both pools reject unencrypted messages regardless of
-// Encryption.AcceptPlaintext.
+// Encryption.AcceptPlaintext. It has no effect with Encryption.SendPlaintext: agents that reject
+// what they send could never learn from each other that encryption has been turned off.
 func (g *Guard) SetRejectPlaintext(reject bool) {
+	reject = reject && !g.sendPlaintext
 	if g.rejectPlaintext.Store(reject); g.twin != nil {
 		g.twin.rejectPlaintext.Store(reject)
 	}

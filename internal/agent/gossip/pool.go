@@ -312,6 +312,20 @@ func (p *Pool) announceLeave(ctx context.Context) error {
 	}
 }
 
+// AddFailed adds members as failed, and reports whether any of them was unknown. See
+// [swim.Pool.AddFailed].
+func (p *Pool) AddFailed(ctx context.Context, members []swim.Member) bool {
+	var added atomic.Bool                          // Call may return early
+	_ = p.Loop.Call(ctx, func(now time.Duration) { // fails only during shutdown
+		for _, m := range members {
+			if p.core.AddFailed(now, m) {
+				added.Store(true)
+			}
+		}
+	})
+	return added.Load()
+}
+
 // ForceLeave changes the state of a failed member to left.
 func (p *Pool) ForceLeave(ctx context.Context, name string, prune bool) (err error) {
 	if e := p.Loop.Call(ctx, func(now time.Duration) { err = p.core.ForceLeave(now, name, prune) }); e != nil {

@@ -164,6 +164,10 @@ func (r *Registry) SyncSoon() {
 	r.loop.TryPost(func(now time.Duration) { r.state.SyncSoon(now, local.RejoinSyncWindow) })
 }
 
+// Resync starts an anti-entropy run within seconds, even if earlier ones have failed. Call it
+// when the agent has other servers, or its own are back.
+func (r *Registry) Resync() { r.loop.TryPost(r.state.Resync) }
+
 // SyncNow starts an anti-entropy run immediately. Call it after a token has changed.
 func (r *Registry) SyncNow() {
 	r.loop.TryPost(func(now time.Duration) { r.state.SyncSoon(now, 0) })

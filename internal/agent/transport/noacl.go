@@ -15,7 +15,8 @@ const (
 	headerRejected = "X-Praetor-Rejected"
 )
 
-var errNoACL = errors.New("this agent has default_policy deny, but the server does not check tokens; start the server with -secure or acl.enabled = true")
+var errNoACL = errors.New("this agent has default_policy deny, but the server does not check tokens; start the server with -secure or " +
+	"acl.enabled = true, or remove this agent's acl and secure settings and restart it with 'acl.enabled = false'")
 
 // RequireACLs makes the agent use only servers that check tokens. Call it before the
 // first request.

@@ -48,7 +48,7 @@ func writeClusterFile(d *datadir.Dir, identity roster.ClusterIdentity) error {
 // PersistCluster makes the agent store its cluster identity in d, and loads the identity
 // that is already there.
 func (s *Servers) PersistCluster(d *datadir.Dir) (err error) {
-	s.data = d
+	s.data, s.list.File = d, d.Path(datadir.Cluster)
 	s.list.OwnCluster, err = readClusterFile(d)
 	return err
 }

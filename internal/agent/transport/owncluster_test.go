@@ -43,7 +43,7 @@ func TestClientPersistsClusterIdentity(t *testing.T) {
 	}
 	restarted.update([]swim.Member{memberOf(other, "s2", "9")}, "a client")
 	_, err = restarted.RoundTrip(httptest.NewRequest("GET", "http://server/v1/kv/a", nil))
-	if err == nil || !strings.Contains(err.Error(), "force-leave") || other.requests.Load() > 0 {
+	if err == nil || !strings.Contains(err.Error(), "restart s1") || other.requests.Load() > 0 {
 		t.Errorf("sent %d requests to another cluster's server: %v", other.requests.Load(), err)
 	}
 

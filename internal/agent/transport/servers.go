@@ -54,9 +54,8 @@ type Servers struct {
 	data    *datadir.Dir       // stores the cluster identity
 	changed chan []swim.Member // the latest members, until Run receives them
 
-	// OnNewEpoch, if set before Run, is called when the agent's cluster has a new
-	// epoch, which happens when the cluster is recovered.
-	OnNewEpoch func(roster.Identity)
+	// OnUpdate, if set before Run, is called with each new list before requests use it.
+	OnUpdate func(members []swim.Member, old, next *roster.ServerList)
 
 	sent, failed atomic.Uint64             // request counters
 	lostAt       atomic.Pointer[time.Time] // see LostAt
@@ -93,6 +92,16 @@ func (s *Servers) Servers() (identity roster.Identity, addrs []netip.AddrPort) {
 	return s.list.OwnCluster.Identity, s.list.Addrs()
 }
 
+// Refusal returns why the agent uses none of the live servers, or "".
+func (s *Servers) Refusal() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if strangers := s.list.Strangers(); strangers.Awaited != nil {
+		return strangers.Warning
+	}
+	return ""
+}
+
 // LostAt returns the time since which gossip has shown no live server, or the zero time
 // if it shows one.
 func (s *Servers) LostAt() time.Time {
@@ -118,10 +127,9 @@ func (s *Servers) RoundTrip(req *http.Request) (resp *http.Response, err error) 
 	s.mu.Lock()
 	list := s.list
 	s.mu.Unlock()
-	// If only servers of other clusters are alive, try the servers that gossip has
-	// marked failed, once each.
-	onlyForeign := len(list.Addrs()) == 0 && list.ForeignWarning() != ""
-	redial := !onlyForeign && (len(list.Servers()) > 0 || list.ClusterForming())
+	// If only strangers are alive, try each server once: it may have returned or caught up.
+	onlyStrangers := list.Strangers().Awaited != nil
+	redial := !onlyStrangers && (len(list.Servers()) > 0 || list.ClusterForming())
 	resp, err = s.forward(req, &s.pool, &s.list.OwnCluster.Identity, forward.Options{LeaderWait: s.leaderWait, Redial: redial})
 	fwdErr, ok := err.(*forwardError)
 	switch {
@@ -131,8 +139,8 @@ func (s *Servers) RoundTrip(req *http.Request) (resp *http.Response, err error) 
 		return nil, fmt.Errorf("%w; the write may or may not take effect", err)
 	case fwdErr.Failure == forward.NoLeader:
 		return nil, state.ErrNoLeader
-	case onlyForeign:
-		return nil, fmt.Errorf("No known Consul servers: %s", list.ForeignWarning())
+	case onlyStrangers:
+		return nil, fmt.Errorf("No known Consul servers: %s", list.Strangers().Warning)
 	case list.ClusterForming():
 		return nil, errClusterNotFormed
 	case len(fwdErr.tried) == 0:
@@ -177,9 +185,9 @@ func (s *Servers) Run(ctx context.Context, selfID string) {
 // request is sent to its servers.
 func (s *Servers) update(members []swim.Member, selfID string) {
 	s.mu.Lock()
-	next := s.list
+	prev := s.list
 	s.mu.Unlock()
-	old, oldWarning := next.OwnCluster, next.ForeignWarning()
+	next, old := prev, prev.OwnCluster
 	next.Update(members, s.datacenter, selfID)
 	if !next.OwnCluster.Equal(old) {
 		if err := writeClusterFile(s.data, next.OwnCluster); err != nil {
@@ -193,10 +201,10 @@ func (s *Servers) update(members []swim.Member, selfID string) {
 	if old.Cluster == next.OwnCluster.Cluster && old.Epoch < next.OwnCluster.Epoch {
 		s.log.Warn("agent: the cluster was recovered; servers that missed the recovery are no longer used", "epoch", next.OwnCluster.Epoch.String())
 	}
-	if old.Epoch != next.OwnCluster.Epoch && s.OnNewEpoch != nil {
-		s.OnNewEpoch(next.OwnCluster.Identity)
+	if s.OnUpdate != nil {
+		s.OnUpdate(members, &prev, &next)
 	}
-	if warning := next.ForeignWarning(); warning != "" && warning != oldWarning {
+	if warning := next.Strangers().Warning; warning != "" && warning != prev.Strangers().Warning {
 		s.log.Warn("agent: " + warning)
 	}
 	s.mu.Lock()

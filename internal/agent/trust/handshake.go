@@ -15,6 +15,7 @@ import (
 	"praetor/internal/agent/pki"
 	"praetor/internal/lib/wire"
 	"praetor/internal/roster"
+	"praetor/internal/security"
 	"praetor/swim/keyring"
 )
 
@@ -43,19 +44,24 @@ type callee struct {
 	plaintextOnly bool
 }
 
-// allowsPlaintext reports whether the connection to the server may use plaintext.
-func (s *settings) allowsPlaintext(to callee) bool {
+// allowsPlaintext reports whether the connection to the server may use plaintext. An agent that
+// has a certificate presents it for as long as the cluster's mode makes the servers ask for one.
+func (p *Policy) allowsPlaintext(to callee) bool {
+	s := p.current.Load()
+	if s.rpc.own != nil && p.modeHas(security.Certificate) {
+		return false
+	}
 	return !s.VerifyOutgoing && (len(to.keys()) == 0 || to.plaintextOnly && !s.AutoEncrypt)
 }
 
 func (p *Policy) handshake(raw net.Conn, protocol byte, to callee) (net.Conn, error) {
 	s, c := p.current.Load(), p.openConns.wrap(raw)
-	if s.allowsPlaintext(to) {
+	if p.allowsPlaintext(to) {
 		if _, err := c.Write([]byte{protocol}); err != nil {
 			return nil, err
 		}
 		c.watch(func(Rule) error {
-			if !p.current.Load().allowsPlaintext(to) {
+			if !p.allowsPlaintext(to) {
 				return errors.New("the connection uses plaintext, but this agent now requires TLS")
 			}
 			return nil

@@ -27,7 +27,7 @@ type Policy struct {
 	current   atomic.Pointer[settings]
 	openConns watchList
 
-	peerRequirements atomic.Value // a string; see SetPeerRequirements
+	mode atomic.Uint32 // see SetMode
 
 	mu       sync.Mutex
 	warnings map[string]*limit.Warning // by message

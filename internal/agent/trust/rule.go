@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"praetor/internal/agent/pki"
+	"praetor/internal/security"
 	"praetor/swim/keyring"
 )
 
@@ -65,12 +66,12 @@ type Rule struct {
 // Rule returns the current rule, which depends on the latest reload and on the members.
 func (p *Policy) Rule() Rule {
 	s := p.current.Load()
-	requireServerName := s.VerifyServerName || p.peersRequire(requiresServerName)
+	requireServerName := s.VerifyServerName || p.modeHas(security.ServerName)
 	switch {
 	case s.RPC.VerifyIncoming:
 		return Rule{requireCert: true, requireServerName: requireServerName, allowKeyInstead: s.AutoEncrypt}
-	case p.peersRequire(requiresCertificate) && len(s.rpc.cas) > 0:
-		return Rule{requireCert: true, requireServerName: requireServerName, allowKeyInstead: s.AutoEncrypt || p.peersRequire(acceptsKeyInstead)}
+	case p.modeHas(security.Certificate) && len(s.rpc.cas) > 0:
+		return Rule{requireCert: true, requireServerName: requireServerName, allowKeyInstead: s.AutoEncrypt || p.modeHas(security.KeyInstead)}
 	}
 	return Rule{requireKey: p.keyNotRequiredReason() == ""}
 }
@@ -81,7 +82,7 @@ func (p *Policy) keyNotRequiredReason() string {
 	switch {
 	case !p.HasKey():
 		return "neither encrypt nor verify_incoming is set"
-	case !p.cfg.Encrypt.VerifyIncoming && !p.PeersRequireKey():
+	case !p.cfg.Encrypt.VerifyIncoming && !p.modeHas(security.Key):
 		return "encrypt_verify_incoming is false"
 	}
 	for _, pool := range []Pool{p.lan, p.wan} {

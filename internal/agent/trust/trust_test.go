@@ -19,6 +19,7 @@ import (
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/pki"
 	"praetor/internal/dev/testdepth"
+	"praetor/internal/security"
 	"praetor/swim"
 	"praetor/swim/keyring"
 )
@@ -60,7 +61,7 @@ var serverAddr = netip.MustParseAddrPort("127.0.0.1:8300")
 //	in, out, name    verify_incoming, verify_outgoing, verify_server_hostname
 //	auto, lax        auto_encrypt; encrypt_verify_incoming = false
 //	old, dead        the only other member has no Tag; it has failed
-//	peer=kc          the other member's TagRequirements
+//	peer=kc          the cluster's security mode
 //	server           this agent verifies its own certificate as a server does
 func newTestPolicy(dir, spec string) (*Policy, error) {
 	opts := map[string]string{}
@@ -91,7 +92,7 @@ func newTestPolicy(dir, spec string) (*Policy, error) {
 	}
 	p, err := New(c, pool(opts["lan"]), pool(opts["wan"]), slog.New(slog.DiscardHandler))
 	if err == nil {
-		p.SetPeerRequirements(opts["peer"])
+		p.SetMode(security.ParseLetters(opts["peer"]))
 	}
 	return p, err
 }
