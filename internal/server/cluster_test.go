@@ -19,7 +19,7 @@ import (
 // fsync takes no time, and only advance moves the clock. It is meant for testing
 // individual guarantees of this package. Package sim tests them under random faults.
 type serverGroup struct {
-	t            *testing.T
+	t            testing.TB
 	now          time.Duration
 	nodes        []*node
 	responses    map[RequestID][]Response
@@ -98,7 +98,7 @@ func (d *diskLog) write(w raft.Write) {
 	}
 }
 
-func newGroup(t *testing.T, n int, configure func(i int, c *Config)) *serverGroup {
+func newGroup(t testing.TB, n int, configure func(i int, c *Config)) *serverGroup {
 	g := &serverGroup{t: t, responses: map[RequestID][]Response{}}
 	for i := range n {
 		g.start(i, configure, diskLog{})

@@ -24,7 +24,8 @@ type CommitMark struct {
 // CommitMark returns the latest mark, or the zero value if there is none. The driver
 // may persist it periodically. CommitMark may be called from any goroutine.
 func (s *Server) CommitMark(now time.Duration) CommitMark {
-	age, v, p := s.LastContact(now), s.View(), s.freshness.settled.Load() // in this order, so that v is no older than age
+	// Read in this order, so that v is no older than age.
+	age, v, p := s.LastContact(now), s.View(), s.freshness.settled.Load()
 	if age == UnknownAge || p == nil {
 		return CommitMark{}
 	}
@@ -70,7 +71,7 @@ func (s *Server) cutLogReason() string {
 	if !s.logWasCut || s.raft.Leader() != "" {
 		return ""
 	}
-	lost := fmt.Sprintf("the Raft log has been cut: it ends at index %d, and lacks entry %v, which raft/committed records as stored",
+	lost := fmt.Sprintf("the Raft log has been cut: it ends at index %d, but raft/committed shows that it had entry %v",
 		s.raft.LastIndex(), s.cfg.CommitMark.Position)
 	if !s.inCluster() {
 		return lost + ". Start the other servers; if none has the data, stop this server and " + s.wipeAdvice()
@@ -95,8 +96,11 @@ func (s *Server) resumeFromDisk(now time.Duration, stored raft.Stored) {
 	if m.Cluster != stored.Hard.Cluster || m.Index == 0 || !s.raft.RestoreCommit(m.Position) {
 		return
 	}
-	hasLaterCommands := slices.ContainsFunc(stored.Entries, func(e raft.Entry) bool { return e.Index > m.Index && e.Kind == raft.EntryCommand })
+	hasLaterCommands := slices.ContainsFunc(stored.Entries, func(e raft.Entry) bool {
+		return e.Index > m.Index && e.Kind == raft.EntryCommand
+	})
 	if !hasLaterCommands && m.Age >= 0 && m.Index >= stored.Snapshot.Index && !stored.Hard.Newcomer() {
-		s.freshness.diskIndex, s.freshness.diskCurrentAt, s.freshness.resumeAt = m.Index, now-m.Age, now+s.startupElectionWait()
+		f := &s.freshness
+		f.diskIndex, f.diskCurrentAt, f.resumeAt = m.Index, now-m.Age, now+s.startupElectionWait()
 	}
 }

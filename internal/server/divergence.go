@@ -83,7 +83,7 @@ func (s *Server) receiveRaft(now time.Duration, m *raft.Message) {
 	switch b := m.Body.(type) {
 	case raft.VoteRequest:
 		s.raft.Receive(now, *m)
-		if !b.Pre && s.raft.Leader() == "" && m.Term == s.raft.Term() {
+		if !b.Pre && s.raft.Leader() == "" && m.Term == s.raft.Term() && (c.term != m.Term || !c.leading) {
 			s.meet(now, m, false)
 		}
 		return
@@ -127,7 +127,7 @@ func (s *Server) meet(now time.Duration, m *raft.Message, leading bool) bool {
 		s.acceptLeader(now, incomparable, false)
 	}
 	if c.verdict == undecided && now >= c.nextAt && !empty {
-		s.requestCheck(now, s.raft.Last())
+		s.requestCheck(now, cmp.Or(c.asked, s.raft.Last())) // repeating a request keeps a slow reply valid
 	}
 	return c.accepted()
 }
@@ -255,7 +255,8 @@ func (s *Server) acceptLeader(now time.Duration, v verdict, canCompare bool) {
 // has found its log to be different.
 func (s *Server) receiveCheckRequest(now time.Duration, from raft.NodeID, req *CheckRequest) {
 	d := &s.divergence
-	if req.Cluster != s.raft.Cluster() || req.Term != s.raft.Term() || !s.isLeader() && s.raft.Role() != raft.Candidate {
+	mayLead := s.isLeader() || s.raft.Role() == raft.Candidate
+	if req.Cluster != s.raft.Cluster() || req.Term != s.raft.Term() || !mayLead {
 		return
 	}
 	if req.Version == checkVersion && s.isLeader() && s.raft.Config().Contains(from) {
@@ -265,7 +266,8 @@ func (s *Server) receiveCheckRequest(now time.Duration, from raft.NodeID, req *C
 		}
 		d.reports[from] = req
 		if req.Verdict == differentLog {
-			s.stopIfMajority("log", req.DiffersAt, s.reporters(func(r *CheckRequest) bool { return r.Verdict == differentLog }))
+			differs := func(r *CheckRequest) bool { return r.Verdict == differentLog }
+			s.stopIfMajority("log", req.DiffersAt, s.reporters(differs))
 		}
 		s.judgeOwnState()
 		s.maybeStartStateCheck(now, req)
@@ -370,5 +372,6 @@ func (s *Server) divergenceReason() string {
 		return s.cutLogReason()
 	}
 	return fmt.Sprintf("at or before index %d, this server's %s differs from that of %s, and no majority is known "+
-		"to agree with either, so this server serves no reads; start the other servers", diff.index, what, s.nameOf(diff.leader))
+		"to agree with either, so this server serves no reads; start the other servers",
+		diff.index, what, s.nameOf(diff.leader))
 }

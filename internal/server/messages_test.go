@@ -1,7 +1,9 @@
 package server
 
 import (
+	"encoding/binary"
 	"errors"
+	"hash/crc32"
 	"strings"
 	"testing"
 
@@ -20,6 +22,15 @@ var peerBodies = []PeerBody{
 	{Reply: &Reply{ID: 7, Result: state.Result{Index: 9, Err: "refused"}}},
 	{Reply: &Reply{ID: 8, Result: state.Result{OK: true, Data: []byte("a report")}}},
 	{Report: &Report{Cluster: 1 << 63, Term: 3, Last: raft.Position{Index: 9, Term: 2}, Recovering: true, LostLog: true}},
+	{Check: &CheckRequest{
+		CheckHeader: CheckHeader{1, 7, 3}, Log: LogRange{4, raft.Position{Index: 9, Term: 2}},
+		State:   StateHash{5, raft.Position{Index: 8, Term: 3}, 1 << 63},
+		Verdict: differentLog, DiffersAt: 6, WantsCompare: true,
+	}},
+	{CheckReply: &CheckReply{
+		CheckHeader: CheckHeader{1, 7, 3}, Asked: raft.Position{Index: 9, Term: 2}, LogSum: 1 << 62,
+		SameLog: []raft.NodeID{"a", "b"}, SameState: []raft.NodeID{"c"},
+	}},
 }
 
 func TestPeerBodyRoundTrip(t *testing.T) {
@@ -50,6 +61,9 @@ func FuzzDecodePeer(f *testing.F) {
 		f.Add(AppendPeer(nil, b))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
+		if len(b) >= 4 { // without a correct checksum, no mutation would reach a decoder
+			b = append(binary.BigEndian.AppendUint32(nil, crc32.Checksum(b[4:], castagnoli)), b[4:]...)
+		}
 		body, err := DecodePeer(b)
 		if err != nil {
 			return

@@ -112,3 +112,23 @@ func (s *Server) updateViewAge(now time.Duration) {
 	}
 	f.ageKnown = known
 }
+
+// publishFreshness publishes how current the View is, for readers on other goroutines.
+func (s *Server) publishFreshness(now time.Duration) {
+	s.freshness.advance(s.machine.View)
+	lease := s.raft.LeaseUntil()
+	if s.machine.View.Term < uint64(s.raft.Term()) {
+		lease = 0 // entries acknowledged by earlier leaders may not be applied yet
+	}
+	if s.divergence.stopped {
+		lease = 0
+	}
+	s.leaseUntil.Store(int64(lease))
+	if s.Current(now) {
+		s.freshness.currentAt.Store(int64(now))
+	}
+	s.updateViewAge(now)
+	s.logWasCut = s.logWasCut && s.raft.Newcomer()
+	s.publishStatus(now)
+	s.publishSettled()
+}

@@ -25,7 +25,7 @@ type stateCheck struct {
 	own     StateHash // the latest round
 	pending bool      // own.At has not been applied yet
 	hashing bool      // a HashTask is in progress
-	judged  bool      // a follower has compared its state with a leader's since it was loaded
+	judged  bool      // this server has completed a round since it started or skipped one
 
 	// On a leader: when the next periodic round is due, and the earliest time for one
 	// that a follower has requested.
@@ -91,7 +91,7 @@ func (s *Server) maybeHash(now time.Duration) {
 	if !h.hashing && v.Index == uint64(h.own.At.Index) && v.Term == uint64(h.own.At.Term) {
 		h.hashing, s.out.Hash = true, &HashTask{View: v, round: h.own, started: now}
 	} else {
-		h.own.At = raft.Position{} // skipped
+		h.own.At, h.judged = raft.Position{}, h.judged && h.hashing // it asks for another round if it is idle
 	}
 }
 
@@ -107,6 +107,7 @@ func (s *Server) Hashed(now time.Duration, t *HashTask, sum uint64) {
 		s.divergence.own.nextAt = now
 		return
 	}
+	h.judged = true
 	h.nextAt = now + max(stateCheckInterval, stateCheckFactor*(now-t.started))
 	h.notBefore = now + max(wantedCheckInterval, wantedFactor*(now-t.started))
 	s.judgeOwnState()
@@ -146,8 +147,12 @@ func (s *Server) judgeOwnState() {
 	}
 }
 
-// startLeading resets the comparison when this server becomes the leader.
+// startLeading resets the comparison when this server becomes the leader. The first
+// round starts at once unless its state is known to be sound.
 func (d *divergence) startLeading(now time.Duration) {
 	d.own, d.reports = leaderCheck{}, map[raft.NodeID]*CheckRequest{}
-	d.hashes = stateCheck{hashing: d.hashes.hashing, judged: d.hashes.judged, nextAt: now + stateCheckInterval}
+	d.hashes = stateCheck{hashing: d.hashes.hashing, judged: d.hashes.judged && !d.suspect()}
+	if d.hashes.judged {
+		d.hashes.nextAt = now + stateCheckInterval
+	}
 }
