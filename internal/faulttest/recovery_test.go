@@ -206,7 +206,7 @@ func (in *incident) expectDivergence(winner *node, losers []*node, heal func()) 
 	u := in.asserting(durable)
 	for _, n := range losers {
 		u.within(recoveryTimeout, func() {
-			if text, _ := n.exitError.Load().(string); n.isRunning() || !strings.Contains(text, "remove the directory "+n.path("data", "raft")) {
+			if text, _ := n.exitError.Load().(string); n.isRunning() || !strings.Contains(text, "run 'rm -r "+n.path("data", "raft")) {
 				u.failf("%s is still running, or exited without recovery instructions: %q", n, text)
 			}
 		})

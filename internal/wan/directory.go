@@ -152,7 +152,7 @@ func (d *Directory) refreshDatacenter(dc *datacenter, members []swim.Member) {
 		bound := dc.Cluster != 0 && a.Cluster == dc.Cluster || !a.HasClusterTag && dc.Version == 0
 		inGossip = inGossip || bound
 		switch {
-		case m.State.Gone(), a.Epoch > dc.Epoch && d.hasMajority(dc):
+		case m.State.Gone(), d.isDrill(dc, a.Epoch):
 		case bound:
 			servers = append(servers, serverOf(m))
 			usable = append(usable, forward.Server{Addr: a.Addr, Avoid: m.State == swim.Dead || a.Epoch < dc.Epoch})

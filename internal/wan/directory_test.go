@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"praetor/internal/roster"
+	"praetor/raft"
 	"praetor/swim"
 )
 
@@ -108,5 +109,33 @@ func TestMissingReturnsServersNotInWANPool(t *testing.T) {
 	ip := netip.AddrFrom4([4]byte{127, 0, 0, 2})
 	if len(missing) != 2 || missing["s2.dc1"] != netip.AddrPortFrom(ip, 8302) || missing["s4.dc1"] != netip.AddrPortFrom(ip, 9302) {
 		t.Errorf("MissingServers() = %v, want s2.dc1 on port 8302 and s4.dc1 on port 9302", missing)
+	}
+}
+
+func TestLaterEpochReplacesADatacenterOnlyAfterARecovery(t *testing.T) {
+	const epoch = 9
+	server := func(n int, state swim.State, e raft.Epoch) swim.Member {
+		m := wanMember(n, "dc2", state)
+		roster.Identity{Cluster: 7, Epoch: e}.SetTags(m.Tags)
+		return m
+	}
+	s4, s5, s6, stranger := server(4, swim.Alive, 0), server(5, swim.Alive, 0), server(6, swim.Alive, 0), server(8, swim.Alive, epoch)
+	for name, c := range map[string]struct {
+		members []swim.Member
+		follows bool
+	}{
+		"a drill beside healthy servers":     {[]swim.Member{s4, s5, server(6, swim.Dead, 0), stranger}, false},
+		"one of the servers has recovered":   {[]swim.Member{s4, s5, server(6, swim.Alive, epoch)}, true},
+		"the servers have lost their quorum": {[]swim.Member{s4, server(5, swim.Dead, 0), server(6, swim.Dead, 0), stranger}, true},
+	} {
+		d := New("dc1", "a")
+		d.Self.Cluster = 1
+		d.Load([]Binding{{Name: "dc2", Identity: roster.Identity{Cluster: 7}}})
+		d.Update([]swim.Member{s4, s5, s6}, noRTT)
+		d.Update(c.members, noRTT)
+		d.Receive(Message{Datacenter: "dc2", Identity: roster.Identity{Cluster: 7, Epoch: epoch}})
+		if got := d.Identity("dc2").Epoch == epoch; got != c.follows || !got && slices.Contains(routeOrder(t, d, "dc2"), 8) {
+			t.Errorf("%s: follows the epoch: %t, with the servers %v", name, got, routeOrder(t, d, "dc2"))
+		}
 	}
 }

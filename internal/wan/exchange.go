@@ -185,8 +185,8 @@ func (d *Directory) Receive(m Message) bool {
 		}
 		return false
 	}
-	if dc := d.datacenters[strings.ToLower(m.Datacenter)]; dc != nil && !fromLocal && m.Epoch > dc.Epoch && d.hasMajority(dc) {
-		return false // the sender comes from a recovery drill
+	if dc := d.datacenters[strings.ToLower(m.Datacenter)]; dc != nil && !fromLocal && d.isDrill(dc, m.Epoch) {
+		return false
 	}
 	// Check which cluster the sender has bound to our own datacenter's name.
 	if i := slices.IndexFunc(m.Bindings, func(b Binding) bool { return d.isLocal(b.Name) }); i >= 0 {
@@ -214,18 +214,23 @@ func (d *Directory) Receive(m Message) bool {
 	return true
 }
 
-// hasMajority reports whether most servers of a datacenter's bound cluster and epoch are alive.
-// Such a cluster needs no recovery, so servers in a later epoch do not replace it.
-func (d *Directory) hasMajority(dc *datacenter) bool {
-	live, all := 0, 0
+// isDrill reports whether servers in the given epoch of a datacenter's cluster must be ignored.
+// That is so if the epoch is a later one, none of the known servers has entered it, and most of
+// them are alive: such a cluster needs no recovery.
+func (d *Directory) isDrill(dc *datacenter, epoch raft.Epoch) bool {
+	live := 0
 	for _, m := range d.members {
-		if a := roster.ParseAgent(m); dc.hasName(a.Datacenter) && a.Identity == dc.Identity && !m.State.Gone() {
-			if all++; m.State.Live() {
-				live++
-			}
+		switch a := roster.ParseAgent(m); {
+		case epoch <= dc.Epoch:
+			return false
+		case !slices.Contains(dc.Servers, serverOf(m)):
+		case a.Epoch == epoch:
+			return false
+		case m.State.Live():
+			live++
 		}
 	}
-	return live > all/2
+	return live > len(dc.Servers)/2
 }
 
 // Rejection returns the reason that other datacenters reject this cluster, or nil.
