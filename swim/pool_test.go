@@ -432,3 +432,23 @@ func TestLargePoolSendsMemberListToJoinerOnce(t *testing.T) {
 		t.Errorf("cluster did not converge; the new member knows %d members", late.pool.Alive())
 	}
 }
+
+// A member that was added as failed reaches other members, and can be forced to leave there.
+func TestAddFailedSpreadsTheEntry(t *testing.T) {
+	p, other := newTestPool(t), newTestPool(t)
+	old := Member{Name: "old", ID: "cc", Addr: hostAddr(9), Tags: map[string]string{"role": "consul"}}
+	for _, m := range []Member{{Name: "db-1", ID: "cc", Addr: old.Addr}, {Name: "web-1", ID: "cc", Addr: old.Addr}, {Name: "no-id", Addr: old.Addr}} {
+		if p.AddFailed(0, m) {
+			t.Errorf("AddFailed(%+v) = true", m)
+		}
+	}
+	if !p.AddFailed(0, old) || p.AddFailed(0, old) {
+		t.Fatal("AddFailed did not add the member exactly once")
+	}
+	if _, err := other.StreamRequest(0, hostAddr(1), buildMessage(p.encodeState())); err != nil {
+		t.Fatal(err)
+	}
+	if m, _ := other.Member("old"); m.State != Dead || m.Tags["role"] != "consul" || other.ForceLeave(0, "old", false) != nil {
+		t.Errorf("another member knows %+v", m)
+	}
+}

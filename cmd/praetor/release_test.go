@@ -22,6 +22,7 @@ import (
 const (
 	firstRelease  = "5b49a2a8e18e2fe425e42dd0658a0468110b954d"
 	secondRelease = "c8ec05a723e55bdd7a4104f78e66143075811bdf"
+	thirdRelease  = "a62e9952f8325a6a3838763b9b02e864969188c0"
 )
 
 var errNoHistory = errors.New("this clone lacks the commit of a release needed for compatibility tests: fetch it with 'git fetch --unshallow'")
@@ -31,6 +32,7 @@ var errNoHistory = errors.New("this clone lacks the commit of a release needed f
 var oldBinaries = map[string]func() (string, error){
 	firstRelease:  sync.OnceValues(func() (string, error) { return buildRelease(firstRelease) }),
 	secondRelease: sync.OnceValues(func() (string, error) { return buildRelease(secondRelease) }),
+	thirdRelease:  sync.OnceValues(func() (string, error) { return buildRelease(thirdRelease) }),
 }
 
 // buildRelease builds a commit from this repository's history. -trimpath lets later
@@ -76,7 +78,7 @@ func releaseBinary(t *testing.T, release string) string {
 
 // forEachRelease runs a subtest for each release.
 func forEachRelease(t *testing.T, test func(t *testing.T, release string)) {
-	for _, release := range []string{firstRelease, secondRelease} {
+	for _, release := range []string{firstRelease, secondRelease, thirdRelease} {
 		t.Run(release[:7], func(t *testing.T) {
 			t.Parallel()
 			test(t, release)

@@ -200,3 +200,15 @@ func TestReason(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusalIsCriticalAndNamesNoMemberToANarrowToken(t *testing.T) {
+	in := Input{Cluster: cluster("s1", "alive alive"), Catalog: catalog.New()}
+	in.Refusal = "this server's log differs from that of s1, and no majority is known to agree with either"
+	if s := Diagnose(in); s.Refusal != in.Refusal || s.Level != apitypes.LevelCritical {
+		t.Errorf("Diagnose() = %+v", s)
+	}
+	in.Caller = &acl.Caller{}
+	if s := Diagnose(in); !strings.Contains(s.Refusal, `"divergence"`) || strings.Contains(s.Refusal, "s1") {
+		t.Errorf("without permissions, the refusal is %q", s.Refusal)
+	}
+}
