@@ -72,9 +72,9 @@ var (
 		Costly, "the agent uses the key in encrypt, which must be a current one"})
 	KeyringWAN = declare(Kind{"serf/remote.keyring", server, "the WAN gossip keys (secret)", "Consul's JSON",
 		Costly, "the server uses the key in encrypt, which must be a current one"})
-	RemovedKeysLAN = declare(Kind{"serf/local.keyring.removed", anyAgent, "removed LAN keys, as digests", "binary, version 1",
+	RemovedKeysLAN = declare(Kind{"serf/local.keyring.removed", anyAgent, "LAN key removals", "binary, version 1",
 		Costly, "the agent may use a removed key, unless encrypt is a current one"})
-	RemovedKeysWAN = declare(Kind{"serf/remote.keyring.removed", server, "removed WAN keys, as digests", "binary, version 1",
+	RemovedKeysWAN = declare(Kind{"serf/remote.keyring.removed", server, "WAN key removals", "binary, version 1",
 		Costly, "the server may use a removed key, unless encrypt is a current one"})
 
 	Services = declare(Kind{"services/*", anyAgent, "a service registered over HTTP, and its token", "JSON, version 1",
