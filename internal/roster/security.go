@@ -61,6 +61,12 @@ func ParseSecurity(m swim.Member) security.Member {
 	}
 }
 
+// deniesAlone reports whether a server denies by default although its cluster does not.
+func (s gossipServer) deniesAlone() bool {
+	m := ParseSecurity(s.Member)
+	return m.HasMode && m.Settings.Mode.Has(security.Deny) && !m.Mode.Has(security.Deny)
+}
+
 // FollowMode returns the mode for an agent that has no log; see security.Follow. Only the
 // servers of the agent's own cluster and epoch count. If it has no cluster yet, those of the
 // largest one do.

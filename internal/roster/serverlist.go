@@ -26,10 +26,11 @@ type ServerList struct {
 // considers failed are listed last rather than omitted, because a partition may just
 // have healed.
 //
-// Two kinds of live server are listed after the others. A server that was started with
+// Three kinds of live server are listed after the others. A server that was started with
 // the first release of Praetor does not advertise its cluster until it restarts. A
 // server with an older epoch may still be catching up after a recovery, and rejects
-// requests until it has caught up.
+// requests until it has caught up. A server that denies by default while its cluster does
+// not would reject requests that the others serve.
 func (l *ServerList) Update(members []swim.Member, datacenter, clientID string) {
 	servers := serversIn(members, datacenter)
 	l.OwnCluster.update(servers)
@@ -37,6 +38,8 @@ func (l *ServerList) Update(members []swim.Member, datacenter, clientID string) 
 	l.hasUnclusteredServer = false
 	for _, s := range servers {
 		switch {
+		case l.OwnCluster.isOwnLiveServer(s) && s.deniesAlone():
+			fallback = append(fallback, s.Agent.Addr)
 		case l.OwnCluster.isOwnLiveServer(s):
 			own = append(own, s.Agent.Addr)
 		case s.Epoch > l.OwnCluster.Epoch:
