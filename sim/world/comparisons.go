@@ -24,7 +24,7 @@ func (p *process) sendComparison(m server.PeerMessage) {
 		return
 	}
 	data := w.encode(m.Body)
-	w.after(0, func() {
+	w.comparisons.push(func() {
 		body, err := server.DecodePeer(data)
 		if err != nil {
 			w.Fail(ruleDecode, []string{from.name, to.name}, "%v in %x", err, data)
@@ -33,6 +33,15 @@ func (p *process) sendComparison(m server.PeerMessage) {
 			q.afterComparison()
 		}
 	})
+	w.after(0, w.deliverComparisons)
+}
+
+// deliverComparisons delivers the pending messages and their replies. A connection calls
+// it between two messages, so that a follower need not hold the second one.
+func (w *world) deliverComparisons() {
+	for w.comparisons.len() > 0 {
+		w.comparisons.pop()()
+	}
 }
 
 // hashState runs a HashTask.

@@ -322,6 +322,7 @@ func (c *conn) deliver(p *process, f frame) {
 	w.check.Received(p, from.host, body)
 	p.server.ReceivePeer(p.now(), from.host.id, body)
 	p.afterEvent()
+	w.deliverComparisons()
 }
 
 // encode returns the wire encoding of a message between servers.

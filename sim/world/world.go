@@ -40,12 +40,14 @@ type world struct {
 	triggers   []*trigger
 	record     *recorder // nil if the run is not recorded
 	check      *check.Checkers
-	tamper     Tamper        // may be nil
-	requests   *[]string     // receives client and operator requests as steps; may be nil
-	scratch    []byte        // reusable buffer for encoding messages
-	packetLog  *PacketLog    // receives the faults of single packets; may be nil
-	until      time.Duration // time limit; 0 means none
-	maxEvents  int           // event limit; 0 means none
+	tamper     Tamper    // may be nil
+	requests   *[]string // receives client and operator requests as steps; may be nil
+	scratch    []byte    // reusable buffer for encoding messages
+
+	comparisons fifo[func()]  // undelivered messages; see comparisons.go
+	packetLog   *PacketLog    // receives the faults of single packets; may be nil
+	until       time.Duration // time limit; 0 means none
+	maxEvents   int           // event limit; 0 means none
 
 	maxBurst      time.Duration       // 0 means effects are applied after each event
 	historyLimits state.HistoryLimits // zero means the defaults
