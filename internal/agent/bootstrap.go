@@ -76,7 +76,7 @@ func waitingReason(expect int, selfID string, members []swim.Member) string {
 	case expect == 0:
 		return "join one with -retry-join=ADDRESS, or bootstrap one with -bootstrap-expect=N"
 	case expect == 1:
-		return fmt.Sprintf("none of its join targets responds, and they may hold the cluster's data; start one of them, or if this is the first server, restart it without join targets; otherwise it will bootstrap a new, empty cluster %v after startup", soloBootstrapDelay)
+		return fmt.Sprintf("some of its join targets or former servers do not respond, and they may hold the cluster's data; start them, or if this is the first server, restart it without join targets; otherwise it will bootstrap a new, empty cluster %v after startup", soloBootstrapDelay)
 	case mismatched > 0:
 		return fmt.Sprintf("%d of the %d known servers have a -bootstrap-expect value other than %d", mismatched, servers, expect)
 	}

@@ -25,7 +25,7 @@ func TestWaitingReason(t *testing.T) {
 		{3, []swim.Member{client, dead, server("s2", "expect", "3")}, "found 2 of the 3 servers"},
 		{3, []swim.Member{server("s2", "expect", "3"), server("s3", "expect", "2")}, "1 of the 3 known servers have a -bootstrap-expect value other than 3"},
 		{3, []swim.Member{server("s2", "cluster", "0")}, "found 2 of the 3 servers"},
-		{1, []swim.Member{client}, "none of its join targets responds"},
+		{1, []swim.Member{client}, "former servers do not respond"},
 		{0, []swim.Member{server("s2", "cluster", "7")}, "waiting for the leader of s2's cluster to add it"},
 	} {
 		self := server("s1", "expect", "3")

@@ -41,12 +41,13 @@
 //   - Tokens: acl.go, and aclcluster.go for requests that agents make on their own
 //     behalf. The agent that serves a request checks its token. The agent that receives
 //     it from the user checks the source address: httpaccess.go.
+//   - The cluster's security mode: security.go. The files: package datadir.
 //   - TLS and access to the server port: package trust. Certificates: package pki.
 //   - The WAN pool, which connects datacenters: gossippools.go. How a datacenter's
 //     servers join or leave it together: federation.go. DNS lookups in other
 //     datacenters and prepared query failover: package lookup.
 //
-// Sockets, name resolution, random numbers and the Raft log's disk come from [Options],
+// Sockets, name resolution, random numbers and the file system come from [Options],
 // so that package faulttest can run whole clusters of agents under injected faults.
 //
 // # Invariants

@@ -22,7 +22,7 @@ var All = []Guard{
 		WayOut:   "remove the file that it names; for the Raft log, remove `raft` as a whole",
 	},
 	{
-		Name: "node ID", Says: []string{"was written under an ID"},
+		Name: "node ID", Says: []string{"node ID: "},
 		Prevents: "a server voting with another server's log",
 		Stops:    "that server's start",
 		WayOut:   "set `node_id` to the ID that wrote the log",
@@ -40,7 +40,7 @@ var All = []Guard{
 		WayOut:   "set `encrypt`",
 	},
 	{
-		Name: "bootstrap wait", Says: []string{"none of its join targets responds"},
+		Name: "bootstrap wait", Says: []string{"former servers do not respond"},
 		Prevents: "a wiped server starting an empty cluster beside the real one",
 		Stops:    "a new server with `bootstrap_expect = 1`, for up to 10 minutes",
 		WayOut:   "restart it without join targets",

@@ -49,6 +49,8 @@
 //
 //   - bootstrap.go: forming a new cluster
 //   - recovery.go: recovering a cluster that has lost its quorum
+//   - epochs.go: deciding whether to believe a report of a recovery
+//   - security.go: following and recording the cluster's security mode
 //   - divergence.go, checksum.go, statecheck.go: detecting that replicas differ
 //   - commitmark.go: resuming from the disk, and detecting that the log was cut
 //   - snapshot.go, loadsnapshot.go: saving and loading snapshots
