@@ -119,6 +119,9 @@ func BenchmarkReplicatedWrite(b *testing.B) {
 				if i%50 == 49 {
 					g.advance(time.Millisecond)
 					clear(g.responses)
+					for _, n := range g.nodes {
+						n.log.stored.Entries = n.log.stored.Entries[:0] // diskLog.write scans them
+					}
 				}
 			}
 		})
