@@ -111,7 +111,7 @@ func TestSingleServerWithCutLogWaitsForRecovery(t *testing.T) {
 		return n
 	}
 	n := start(raft.Stored{}, nil)
-	if n.isLeader() || !strings.Contains(n.divergenceReason(), "remove the raft directory") {
+	if n.isLeader() || !strings.Contains(n.divergenceReason(), "run 'rm -r ") {
 		t.Errorf("without a log: leading is %v, reason %q", n.isLeader(), n.divergenceReason())
 	}
 	c.stored.Entries = slices.Clip(c.stored.Entries[:kept])
