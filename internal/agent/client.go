@@ -58,8 +58,11 @@ func (a *clientAgent) followServers(ctx context.Context, members []swim.Member, 
 	}
 	// After a restart, only this agent may remember the servers that it waits for. Telling the
 	// other cluster about them lets 'praetor force-leave' release all such agents at once.
-	if s := next.Strangers(); s.Foreign.IsValid() && s.Awaited != nil && a.lan.AddFailed(ctx, next.OwnCluster.AsMembers(s.Awaited, dc)) {
-		a.spawn(func() { _ = a.lan.JoinOne(ctx, s.Foreign.String()) }) // otherwise the next push-pull tells them
+	s := next.Strangers()
+	if s.Foreign != nil && a.lan.AddFailed(ctx, next.OwnCluster.AsMembers(s.Awaited, dc, a.gossipConfig().Addr)) {
+		for _, server := range s.Foreign {
+			a.spawn(func() { _ = a.lan.JoinOne(ctx, server.String()) }) // otherwise a later push-pull tells it
+		}
 	}
 }
 

@@ -40,9 +40,13 @@ func (a *Agent) enforce(r security.Record) {
 	old, own := a.enforcer.current.Load(), a.securitySettings()
 	next := &enforced{Record: r}
 	if a.cfg.Server.Enabled && own.MustRefuse(r.Mode) {
+		alternative := "or, on all servers, set acl.enabled = false if you intend to disable ACLs"
+		if !own.ACLUnset {
+			alternative = "it also serves again once the other servers have ACLs disabled"
+		}
 		next.refusal = fmt.Errorf("this server serves no data because it has no ACLs, but its cluster checks tokens, "+
-			"according to %s. Give it the other servers' acl settings, and restart it with 'acl.enabled = true'; "+
-			"or, on all servers, set acl.enabled = false if you intend to disable ACLs", a.sourceOf(r, security.Tokens))
+			"according to %s. Give it the other servers' acl settings, and restart it with 'acl.enabled = true'; %s",
+			a.sourceOf(r, security.Tokens), alternative)
 	}
 	a.enforcer.current.Store(next)
 	a.trust.SetMode(r.Mode)
@@ -72,7 +76,9 @@ func (a *Agent) sourceOf(r security.Record, requirements security.Mode) string {
 	var names []string
 	for _, v := range r.Voters {
 		if v.Mode&requirements != 0 && a.server != nil && a.server.driver != nil {
-			names = append(names, a.server.memberName(v.ID))
+			if name := a.server.memberName(v.ID); name != v.ID {
+				names = append(names, name)
+			}
 		}
 	}
 	return cmp.Or(strings.Join(names, ", "), a.data.Path(datadir.Security), "the servers")

@@ -89,7 +89,7 @@ var All = []Guard{
 	},
 	{
 		Name: "newcomer", Says: []string{"cannot be added "},
-		Prevents: "adding a server of another cluster or epoch, of too old a release, or with opposite ACL settings",
+		Prevents: "adding a server of another cluster or epoch, of too old a release, or whose ACL settings would make a server serve no data",
 		Stops:    "that server from joining Raft",
 		WayOut:   "correct that server as the message says, and restart it",
 	},

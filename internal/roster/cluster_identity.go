@@ -48,12 +48,14 @@ func (ci ClusterIdentity) Equal(other ClusterIdentity) bool {
 	return ci.Identity == other.Identity && slices.Equal(ci.Servers, other.Servers)
 }
 
-// AsMembers returns gossip entries for servers of the agent's cluster.
-func (ci ClusterIdentity) AsMembers(servers []KnownServer, datacenter string) (members []swim.Member) {
+// AsMembers returns gossip entries that let an operator force servers of the agent's cluster to
+// leave. They have the agent's own gossip address, self, because a pool reconnects to its failed
+// members, and would merge with the servers' own pool if they returned.
+func (ci ClusterIdentity) AsMembers(servers []KnownServer, datacenter string, self netip.AddrPort) (members []swim.Member) {
 	tags := map[string]string{TagRole: RoleServer, TagDatacenter: datacenter}
 	ci.SetTags(tags)
 	for _, s := range servers {
-		members = append(members, swim.Member{Name: s.Name, ID: s.ID, Addr: s.Addr, Tags: tags})
+		members = append(members, swim.Member{Name: s.Name, ID: s.ID, Addr: self, Tags: tags})
 	}
 	return members
 }
@@ -157,7 +159,7 @@ func (ci *ClusterIdentity) recordServers(servers []gossipServer) {
 	var current []KnownServer
 	live := 0
 	for _, s := range servers {
-		if ci.Cluster != 0 && s.Identity == ci.Identity && !s.State.Gone() {
+		if ci.Cluster != 0 && s.Identity == ci.Identity && !s.State.Gone() && s.Agent.Addr.IsValid() {
 			current = append(current, KnownServer{s.ID, s.Name, s.Member.Addr})
 		}
 		if ci.isOwnLiveServer(s) {
@@ -186,7 +188,7 @@ type Strangers struct {
 	Warning string // for operators; "" if there are no such servers
 	// Awaited lists the agent's own servers that may return, if none of them is alive.
 	Awaited []KnownServer
-	Foreign netip.AddrPort // the gossip address of a server of another cluster, if there is one
+	Foreign []netip.AddrPort // with Awaited: the gossip addresses of the other clusters' live servers
 }
 
 // strangers returns the value for ServerList.Strangers. file is where the agent stores ci.
@@ -204,11 +206,14 @@ func (ci *ClusterIdentity) strangers(servers []gossipServer, file string) (found
 	if s.Cluster == ci.Cluster {
 		found.Warning = fmt.Sprintf("%s at %v has missed a recovery that this agent has seen (epoch %v) and will not be used",
 			s.Name, s.Member.Addr, ci.Epoch)
-	} else {
-		found.Foreign = s.Member.Addr
 	}
 	if hasOwn {
 		return found
+	}
+	for _, s := range servers {
+		if s.isLive() && s.Cluster != 0 && s.Cluster != ci.Cluster {
+			found.Foreign = append(found.Foreign, s.Member.Addr)
+		}
 	}
 	var names []string
 	for _, old := range ci.Servers {

@@ -14,9 +14,8 @@
 // Each requirement of the mode follows the same two rules:
 //
 //   - It is added once at least half of the voters have it, so that no quorum is without it.
-//   - It is dropped when a voter's settings change and, as a result, a quorum has turned it off
-//     and no live voter still has it. A failed voter therefore cannot keep a requirement, and a
-//     crash alone never drops one. It is also dropped if all voters have turned it off.
+//   - It is dropped once a quorum has explicitly turned it off and no live voter still has it.
+//     A failed voter therefore cannot keep it. [Record.Chosen] describes the one exception.
 //
 // The file and the gossiped mode are hints. They cover the time until a server has caught up
 // with the log, clusters whose oldest server cannot read the record, and agents that have no

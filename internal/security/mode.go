@@ -82,6 +82,14 @@ type Settings struct {
 // turnsOff reports whether the settings deliberately omit a requirement.
 func (s Settings) turnsOff(r Mode) bool { return !s.Mode.Has(r) && !(s.ACLUnset && ACL.Has(r)) }
 
+// related returns the ACL settings if r is about ACLs, and otherwise the other settings.
+func (s Settings) related(r Mode) Settings {
+	if ACL.Has(r) {
+		return Settings{s.Mode & ACL, s.ACLUnset}
+	}
+	return Settings{Mode: s.Mode & Transport}
+}
+
 // MustRefuse reports whether a server with these settings must serve no data in a cluster with
 // the given mode. A server can follow the other requirements, but it cannot check tokens
 // without its own ACL settings, which name the primary datacenter.

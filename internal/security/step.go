@@ -5,7 +5,11 @@ import "slices"
 // A Record is a cluster's mode together with the settings that it was derived from. It is
 // immutable.
 type Record struct {
-	Mode   Mode
+	Mode Mode
+	// Chosen is the part of Mode that the voters have decided on. The rest comes from a hint, such
+	// as release a62e9952's rule that one strict server is enough. Most voters have never had
+	// those requirements, so their settings are no request to drop them.
+	Chosen Mode
 	Voters []Voter // the last known settings; a voter is missing if they were never seen
 }
 
@@ -17,7 +21,7 @@ type Voter struct {
 
 // Equal reports whether two records are the same.
 func (r Record) Equal(other Record) bool {
-	return r.Mode == other.Mode && slices.Equal(r.Voters, other.Voters)
+	return r.Mode == other.Mode && r.Chosen == other.Chosen && slices.Equal(r.Voters, other.Voters)
 }
 
 func (r Record) settingsOf(id string) (Settings, bool) {
@@ -66,7 +70,7 @@ func (s State) Step(in Input) State {
 	case in.Logged != nil && in.CaughtUp:
 		base, s.Confirmed = *in.Logged, true
 	case in.Logged != nil: // the rest of the log may add requirements that the file already has
-		base = Record{s.Mode | in.Logged.Mode, in.Logged.Voters}
+		base = Record{s.Mode | in.Logged.Mode, in.Logged.Chosen, in.Logged.Voters}
 	case s.Confirmed:
 	case ok:
 		base.Mode, s.Confirmed = agreed, true
@@ -92,7 +96,7 @@ func (in Input) agreedMode() (Mode, bool) {
 
 // next applies the two rules of the package comment to each requirement.
 func (r Record) next(in Input) Record {
-	next := Record{Mode: r.Mode}
+	next := Record{Mode: r.Mode, Chosen: r.Chosen}
 	for _, m := range in.Voters {
 		if m.HasSettings {
 			next.Voters = append(next.Voters, Voter{m.ID, m.Settings})
@@ -102,16 +106,21 @@ func (r Record) next(in Input) Record {
 	}
 	for i := range len(letters) {
 		req := Mode(1 << i)
-		switch t := r.tally(next.Voters, in.Voters, req); {
-		case t.on > 0 && 2*t.on >= len(in.Voters):
+		t, n := r.tally(next.Voters, in.Voters, req), len(in.Voters)
+		if t.on > 0 && 2*t.on >= n {
 			// Tokens makes servers without ACL settings refuse, so it waits for the end of a
 			// rolling restart. It also waits until there is something to enforce.
 			next.Mode |= req.If(req != Tokens || in.HasTokens && t.liveOn == count(in.Voters, Member.isLive))
-		case t.off == len(in.Voters), t.justTurnedOff && t.liveOn == 0 && 2*t.off > len(in.Voters):
+			next.Chosen |= req
+			continue
+		}
+		next.Chosen |= req.If(t.changed || t.off == n && t.newVoter)
+		if next.Chosen.Has(req) && 2*t.off > n && t.liveOn == 0 {
 			next.Mode &^= req
 		}
 	}
 	next.Mode |= Tokens.If(next.Mode.Has(Deny))
+	next.Chosen &= next.Mode
 	return next
 }
 
@@ -120,7 +129,8 @@ func (m Member) isLive() bool { return m.Live }
 // A tally counts the voters' settings for one requirement.
 type tally struct {
 	on, liveOn, off int
-	justTurnedOff   bool // some voter has turned it off since the previous record
+	// Since the previous record, a voter that turns it off has changed related settings, or appeared.
+	changed, newVoter bool
 }
 
 func (r Record) tally(voters []Voter, members []Member, req Mode) (t tally) {
@@ -132,7 +142,8 @@ func (r Record) tally(voters []Voter, members []Member, req Mode) (t tally) {
 		if v.turnsOff(req) {
 			before, known := r.settingsOf(v.ID)
 			t.off++
-			t.justTurnedOff = t.justTurnedOff || known && !before.turnsOff(req)
+			t.changed = t.changed || known && before.related(req) != v.related(req)
+			t.newVoter = t.newVoter || !known
 		}
 	}
 	return t

@@ -56,7 +56,6 @@ func TestModeFollowsTheVoters(t *testing.T) {
 			deny deny deny -> td
 			allow deny deny -> td
 			allow allow deny -> td
-			allow allow deny! -> td
 			allow allow allow -> t
 			off off allow -> t
 			off off off ->`,
@@ -74,15 +73,29 @@ func TestModeFollowsTheVoters(t *testing.T) {
 			k kc kc! -> kc
 			k k kc! -> k
 			k k kc -> k`,
-		"a crash does not drop a requirement": `
+		"not even if it fails after the others have changed": `
 			deny deny deny -> td
+			off off deny -> td
+			off off deny! ->`,
+		"the servers can be replaced instead of restarted": `
+			deny deny deny -> td
+			deny deny deny allow allow allow allow -> td
+			? ? ? allow allow allow allow -> t`,
+		"an upgrade keeps what one strict server enforced, until the settings change": `
+			start with td
+			allow allow ? -> td
 			allow allow deny -> td
 			allow allow deny! -> td
-			allow allow ? -> td`,
-		"removing the last strict voter does": `
-			deny deny deny -> td
+			allow allow -> td
+			off allow -> t`,
+		"or the strict server is corrected": `
+			start with td
 			allow allow deny -> td
-			allow allow -> t`,
+			allow allow allow -> t`,
+		"a file cannot keep what no voter has": `
+			start with tdc
+			off ? ? -> tdc
+			off off off ->`,
 		"a minority cannot drop one while the others are down": `
 			cn cn cn -> cn
 			off cn! cn! -> cn`,
@@ -90,6 +103,10 @@ func TestModeFollowsTheVoters(t *testing.T) {
 	} {
 		var s State
 		for line := range strings.Lines(strings.TrimSpace(script)) {
+			if stored, ok := strings.CutPrefix(line, "start with "); ok {
+				s.Mode = ParseLetters(stored)
+				continue
+			}
 			voters, want, _ := strings.Cut(line, "->")
 			s = s.Step(Input{Voters: parseMembers(voters), HasTokens: true})
 			if got := s.Mode.Letters(); got != strings.TrimSpace(want) {
@@ -170,7 +187,7 @@ func TestAgentsWithoutALogFollowMostServers(t *testing.T) {
 	}
 }
 
-// Failures alone never loosen the mode, and a step with unchanged inputs changes nothing, so the
+// Failures never drop a requirement that most voters want, and a step with unchanged inputs changes nothing, so the
 // leader appends one record for each change.
 func TestStepsAreStable(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -192,8 +209,12 @@ func TestStepsAreStable(t *testing.T) {
 			for i := range in.Voters {
 				in.Voters[i].Live = rng.IntN(2) == 0
 			}
-			if after := s.Step(in); !after.Mode.Has(s.Mode) {
-				t.Fatalf("%+v: failures changed the mode from %v to %v", in.Voters, s.Mode, after.Mode)
+			dropped := s.Mode &^ s.Step(in).Mode
+			for req := Tokens; req <= KeyInstead; req <<= 1 {
+				off := count(in.Voters, func(m Member) bool { return m.Settings.turnsOff(req) })
+				if dropped.Has(req) && 2*off <= len(in.Voters) {
+					t.Fatalf("%+v: failures dropped %v", in.Voters, req)
+				}
 			}
 		}
 	}

@@ -17,9 +17,10 @@ import (
 // of this cluster that are in a later epoch. A server therefore weighs a report by its source:
 //
 //	a later epoch is reported by     this server
-//	one of its voters                does not campaign, and follows that epoch while the voter is alive
+//	one of its voters                does not campaign, and follows Raft messages of that epoch
 //	another agent or datacenter      does not campaign until it has had a leader since it started
 //
+// Only live agents count: the entry of a failed one may be all that is left of a drill.
 // No report makes a leader step down; only Raft messages do. And if all voters are alive in this
 // server's epoch, none of them has recovered the cluster, so reports are ignored. Throughout, the
 // voters include those that the last recovery removed, because any of them can start another.
@@ -28,7 +29,7 @@ import (
 type epochReport struct {
 	epoch  raft.Epoch
 	source string // a member's name, or "" for another datacenter
-	server bool   // the source is a live server
+	server bool   // the source is a server
 }
 
 // epochEvidence is what a server knows about recoveries that it has not taken part in.
@@ -50,7 +51,7 @@ func (e *epochEvidence) latest() epochReport {
 	return later(later(e.voter, e.other), epochReport{epoch: e.remote})
 }
 
-// later returns the later of two reports. Of equals, it prefers the one from a live server.
+// later returns the later of two reports. Of equals, it prefers the one from a server.
 func later(a, b epochReport) epochReport {
 	if b.epoch > a.epoch || b.epoch == a.epoch && b.server && !a.server {
 		return b
@@ -102,12 +103,12 @@ func (s *Server) updateEpochs(now time.Duration) {
 	e.stale, e.basis, e.voter, e.other = false, basis, epochReport{}, epochReport{}
 	for _, m := range s.Pool.Members() {
 		a, id := roster.ParseAgent(m), raft.NodeID(m.ID)
-		report := epochReport{a.Epoch, m.Name, a.Server && m.State.Live()}
+		report := epochReport{a.Epoch, m.Name, a.Server}
 		switch {
-		case a.Cluster != s.raft.Cluster() || a.Epoch <= own:
-		case a.Server && s.mayHaveRecovered(id): // counts even if it has failed
+		case a.Cluster != s.raft.Cluster() || a.Epoch <= own || !m.State.Live():
+		case a.Server && s.mayHaveRecovered(id):
 			e.voter = later(e.voter, report)
-		case m.State.Live():
+		default:
 			e.other = later(e.other, report)
 		}
 	}
@@ -161,8 +162,7 @@ func (s *Server) admitsMessage(now time.Duration, m *raft.Message) bool {
 	case m.Term <= term || !s.inCluster():
 	case m.Term.Epoch() > term.Epoch():
 		// A voter's own message is enough, because gossip may be down.
-		voter := s.epochs.voter
-		return voter.server && voter.epoch >= m.Term.Epoch() || s.recovery != nil || s.mayHaveRecovered(m.From)
+		return s.epochs.voter.epoch >= m.Term.Epoch() || s.recovery != nil || s.mayHaveRecovered(m.From)
 	case s.isLeader() && s.raft.Epoch() > 0 && s.levelOfServer(m.From) < epochAwareLevel && !s.raft.Config().IsVoter(m.From):
 		// Such a server adopts the leader's term, and then campaigns with the old history.
 		s.warnRejected(now, swim.Member{ID: string(m.From), Name: s.nameOf(m.From), Addr: s.addrOf(m.From)},

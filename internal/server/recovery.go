@@ -203,6 +203,11 @@ func (s *Server) decideRecovery(now time.Duration, others []raft.NodeID) {
 	}
 	r.blockedBy = ""
 	wait, maxEpoch := s.startupElectionWait(), s.knownEpoch()
+	for _, m := range s.Pool.Members() { // a failed server may return with its epoch
+		if a := roster.ParseAgent(m); a.Cluster == s.raft.Cluster() {
+			maxEpoch = max(maxEpoch, a.Epoch)
+		}
+	}
 	if len(s.Pool.Members()) == 1 {
 		wait = max(wait, emptyPoolWait)
 	}
@@ -260,8 +265,8 @@ func (s *Server) recoveryBlocker(now time.Duration, others []raft.NodeID, member
 		}
 	}
 	if names := s.recoveredServers(); len(names) > 0 {
-		return fmt.Sprintf("refused, because the cluster was already recovered (epoch %v) and this server lacks what was written since. Start %s; if it is lost too, stop this server and %s",
-			s.knownEpoch(), strings.Join(names, ", "), s.recoverAdvice())
+		return fmt.Sprintf("refused, because the cluster was already recovered and this server lacks what was written since. Start %s; if it is lost too, stop this server and %s",
+			strings.Join(names, ", "), s.recoverAdvice())
 	}
 	if need := len(members.Voters)/2 + 1; running < need {
 		return fmt.Sprintf("waiting for %d of the %d listed voters to be running", need, len(members.Voters))
