@@ -14,7 +14,7 @@
 // # Structure of a run
 //
 // A seed selects a cluster layout (servers, client agents, one or two datacenters,
-// ACLs, TLS) and four episodes of faults. Throughout the run, users execute workloads:
+// ACLs, TLS) and five episodes of faults. Throughout the run, users execute workloads:
 // short sequences of requests whose responses the documentation guarantees.
 //
 //	operator  set up | stable | faults, heal | stable | faults, heal | ... | audit
@@ -26,6 +26,16 @@
 // abandoned (x) if the outcome of one of its writes is unknown. A workload that
 // finishes leaves postconditions, such as "this key exists" or "this token is revoked",
 // which are verified again after restarts and at the end of the run.
+//
+// The last episode is an upheaval, which begins when the workloads have finished: a stray
+// agent, data directories restored from a copy, a truncated file, a change of the security
+// settings, or the loss of all servers. Three invariants matter most there:
+//
+//   - While a quorum of voters is healthy, no non-voter stops it from serving.
+//   - Two servers that follow one leader hold the same state at the same index, or one of
+//     them stops serving within 10 seconds. This is checked throughout every run.
+//   - An agent that refuses to serve names a member or file and gives advice. The operator
+//     does exactly what is printed, and that ends the refusal.
 //
 // In a report, s12 is a server, the second machine of dc1, and c24 is a client agent,
 // the fourth machine of dc2. A seed that hits a bug listed in known_test.go also prints
@@ -40,7 +50,9 @@
 //	known_test.go      unfixed bugs that these tests find
 //	cluster_test.go    cluster setup; node_test.go and disk_test.go simulate crashes
 //	operator_test.go   the phases of a run, and time limits for failover and recovery
-//	faults_test.go     outages, procedures and mistakes, with their names for -fault
+//	faults_test.go     outages, procedures, mistakes and upheavals, with their names for -fault
+//	advice_test.go     the advice that the operator understands, and how it is followed
+//	replicas_test.go   the comparison of the servers' states
 //	workloads_test.go  the list of workloads; user_test.go and request_test.go run them
 //
 // To add a fault or a workload, write a function and add it to the corresponding list.

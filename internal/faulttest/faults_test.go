@@ -66,6 +66,22 @@ var mistakes = []fault{
 	{"start an agent without credentials", startUnauthorizedAgent, usesEncryption},
 }
 
+// upheavals are mistakes and procedures that may discard writes, rename servers or change
+// the security settings. Most workloads cannot tolerate that, so every run ends with one
+// upheaval after its workloads have finished. Their postconditions must survive it.
+var upheavals = []fault{
+	{"start a stray agent with other security settings", strayWithOtherSettings, nil},
+	{"admit a stray agent from another cluster", strayFromOtherCluster, nil},
+	{"admit a stray agent from a recovery drill", strayFromDrill, nil},
+	{"roll data directories back to a copy", restoreCopies, nil},
+	{"roll data directories back to a copy", restoreCopies, nil}, // it has the most variants
+	{"truncate a file", truncateFile, nil},
+	{"toggle security settings", toggleSecurity, nil},
+	{"restart servers without their ACL settings", forgetACLSettings, layout.hasACLs},
+	{"rebuild all servers from a backup", rebuildServers, nil},
+	{"lose the recovered server too", recoverAgain, nil},
+}
+
 func hasTwoDatacenters(l layout) bool { return len(l.Servers) > 1 }
 func usesEncryption(l layout) bool    { return l.Encryption != "none" }
 func usesTLS(l layout) bool           { return l.Encryption == "certificates" }
@@ -74,6 +90,7 @@ func usesTLS(l layout) bool           { return l.Encryption == "certificates" }
 type episode struct {
 	faults   []fault
 	duration time.Duration // time until the faults are healed
+	quiet    bool          // the episode begins after all workloads have finished
 }
 
 func randomPlan(rng *rand.Rand, l layout) (plan []episode) {
@@ -96,7 +113,8 @@ func randomPlan(rng *rand.Rand, l layout) (plan []episode) {
 	}
 	// Add an extra procedure: procedures are quick, and each covers code that no other
 	// fault reaches.
-	return slices.Insert(plan, rng.IntN(len(plan)), episode{faults: []fault{pickFault(procedures)}})
+	plan = slices.Insert(plan, rng.IntN(len(plan)), episode{faults: []fault{pickFault(procedures)}})
+	return append(plan, episode{faults: []fault{pickFault(upheavals)}, quiet: true})
 }
 
 // impair applies rule to all packets sent by a node in from to a node in to, until heal
@@ -195,7 +213,9 @@ func (in *incident) crash(n *node) {
 }
 
 func (in *incident) powerOff(nodes ...*node) {
-	in.logAction("  power off %v", nodes)
+	if len(nodes) > 0 {
+		in.logAction("  power off %v", nodes)
+	}
 	for _, n := range nodes {
 		n.powerOff(in.rng)
 	}

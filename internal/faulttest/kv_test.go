@@ -199,7 +199,9 @@ func sessionExpiry(u *user) {
 	n := u.pickRunning(u.dc.nodes)
 	created := u.viaAgent(n).put("session/create", object{"TTL": sessionTTL.String(), "NodeChecks": []string{}})
 	session, renewed := created.field("ID"), created.sent
-	u.get("session/info/"+session).wantField("*.Node", n.name)
+	if r := u.get("session/info/" + session); r.received.Before(renewed.Add(sessionTTL)) { // a fault may delay the read
+		r.wantField("*.Node", n.name)
+	}
 	for range 6 {
 		u.sleep(sessionTTL / 2)
 		r := u.send("PUT", "session/renew/"+session, nil)

@@ -9,7 +9,7 @@ import (
 // correctness.
 
 func (in *incident) allowExits() {
-	for _, n := range in.dc.servers {
+	for _, n := range in.dc.nodes {
 		n.mayExit.Store(true)
 	}
 }
@@ -63,7 +63,9 @@ func removeNeededServer(in *incident) {
 	in.sleep(2 * time.Second)
 	in.logAction("  remove %s", servers[1])
 	if in.rng.IntN(2) == 0 {
-		in.viaAgent(servers[1]).send("PUT", "agent/leave", nil)
+		if in.viaAgent(servers[1]).send("PUT", "agent/leave", nil).status == 200 {
+			servers[1].stop() // it exits only after responding, too late to be restarted
+		}
 	} else {
 		in.viaAgent(servers[2]).send("DELETE", "operator/raft/peer?id="+servers[1].nodeID(), nil)
 	}

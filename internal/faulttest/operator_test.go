@@ -20,7 +20,7 @@ type operator struct {
 }
 
 // episodesPerRun is the number of random episodes in a run, excluding the extra
-// procedure that randomPlan adds.
+// procedure and the upheaval that randomPlan adds.
 const episodesPerRun = 3
 
 // runPlan executes a complete run: setup, the episodes in plan, and the final audit.
@@ -29,12 +29,19 @@ func (o *operator) runPlan(plan []episode) {
 	done := make(chan struct{})
 	launcher := o.fork()
 	o.activeUsers.Go(func() { launcher.runWorkload(func(u *user) { o.launchWorkloads(u, done) }) })
+	stopLaunching := sync.OnceFunc(func() { o.sleep(5 * time.Second); close(done) })
 	for _, e := range plan {
+		if e.quiet {
+			stopLaunching()
+			o.activeUsers.Wait()
+			for _, n := range o.nodes {
+				n.configure() // with the current keys and tokens, in case the agent loses its own copies
+			}
+		}
 		o.sleep(randomDuration(o.rng, 3*time.Second, 6*time.Second))
 		o.runEpisode(e)
 	}
-	o.sleep(5 * time.Second)
-	close(done)
+	stopLaunching()
 	o.activeUsers.Wait()
 	o.logAction("all workloads have finished; verifying %d postconditions", len(o.postconditions))
 	for _, p := range o.postconditions {
@@ -148,7 +155,9 @@ func (o *operator) runEpisode(e episode) {
 		inc := &incident{operator: o, user: o.inDC(dc), onlyFault: len(e.faults) == 1}
 		inc.leader = inc.findLeader()
 		fns := []func(*user){linearizableRegister, insertOnce, freshReads, deleteOnce}
-		if i == 0 && e.duration > 0 {
+		if e.quiet {
+			fns = nil
+		} else if i == 0 && e.duration > 0 {
 			fns = append(fns, lockContention, maxStaleReads, cacheAge, flappingCheck)
 			if o.hasACLs() {
 				fns = append(fns, revocation)

@@ -97,7 +97,7 @@ func simulateAlone(t *testing.T, seed uint64, l layout, f fault) *run {
 
 // planMatching returns a plan with a single fault whose name contains substr.
 func planMatching(t *testing.T, rng *rand.Rand, l layout, substr string) []episode {
-	matches := slices.DeleteFunc(slices.Concat(outages, procedures, mistakes), func(f fault) bool { return !strings.Contains(f.name, substr) })
+	matches := slices.DeleteFunc(slices.Concat(outages, procedures, mistakes, upheavals), func(f fault) bool { return !strings.Contains(f.name, substr) })
 	if len(matches) == 0 {
 		t.Fatalf("no fault name contains %q; see faults_test.go", substr)
 	}
@@ -105,7 +105,8 @@ func planMatching(t *testing.T, rng *rand.Rand, l layout, substr string) []episo
 	if f.requires != nil && !f.requires(l) {
 		t.Skipf("fault %q does not apply to this seed's layout", f.name)
 	}
-	return []episode{{[]fault{f}, randomDuration(rng, 0, 20*time.Second)}}
+	quiet := slices.ContainsFunc(upheavals, func(u fault) bool { return u.name == f.name })
+	return []episode{{[]fault{f}, randomDuration(rng, 0, 20*time.Second), quiet}}
 }
 
 // sleep waits in virtual time.
@@ -113,7 +114,7 @@ func sleep(d time.Duration) { time.Sleep(d) }
 
 // simulate creates a cluster in a synctest bubble and calls scenario with its operator.
 func simulate(t *testing.T, seed uint64, l layout, scenario func(*operator)) *run {
-	r := &run{layout: l, seed: seed, dir: scratchDir()}
+	r := &run{layout: l, seed: seed, dir: scratchDir(), warnings: map[string][]string{}}
 	defer os.RemoveAll(r.dir)
 	if *logsFlag {
 		r.logs = os.Stdout
@@ -132,6 +133,9 @@ func simulate(t *testing.T, seed uint64, l layout, scenario func(*operator)) *ru
 			c := newCluster(r)
 			o := &operator{user: c.newUser(0).withoutThinkTime().withLocalAgents()}
 			defer o.tearDown()
+			for _, dc := range c.dcs {
+				go c.compareReplicas(dc)
+			}
 			o.runWorkload(func(*user) {
 				if v, finished := attempt(func() { scenario(o) }); v != nil {
 					panic(*v)

@@ -33,6 +33,9 @@ const (
 	survivesOutage   invariant = "DNS serves the last known result while no server responds"
 	recovers         invariant = "the cluster becomes healthy after the faults end"
 	staysUp          invariant = "an agent does not exit unexpectedly"
+	quorumServes     invariant = "no non-voter stops a healthy quorum from serving"
+	sameState        invariant = "running servers hold the same state at the same index"
+	adviceWorks      invariant = "following an agent's advice ends its refusal to serve"
 	documented       invariant = "the API behaves as documented"
 )
 
@@ -60,6 +63,7 @@ type run struct {
 	stableSince    time.Time // when the cluster last became healthy; zero during a fault
 	rollbackSeq    int       // incremented when allowRollback starts and ends, so odd while it runs
 	postconditions []*postcondition
+	warnings       map[string][]string // what each agent has logged at level Warn or above since it started
 	failure        *failure
 }
 
@@ -135,12 +139,15 @@ func (r *run) allowRollback(f func()) {
 	f()
 }
 
-// logger returns a logger for the named agent that uses the run's virtual time.
+// logger returns a logger for one run of the named agent. It records warnings, and
+// prints all messages with the run's virtual time if the run has logs.
 func (r *run) logger(name string) *slog.Logger {
+	r.locked(func() { delete(r.warnings, name) })
+	warnings := slog.NewTextHandler(warningWriter{r, name}, &slog.HandlerOptions{Level: slog.LevelWarn})
 	if r.logs == nil {
-		return slog.New(slog.DiscardHandler)
+		return slog.New(warnings)
 	}
-	return slog.New(slog.NewTextHandler(logWriter{r, name}, &slog.HandlerOptions{
+	return slog.New(slog.NewMultiHandler(warnings, slog.NewTextHandler(logWriter{r, name}, &slog.HandlerOptions{
 		Level: slog.LevelDebug,
 		ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 			if a.Key == slog.TimeKey {
@@ -148,7 +155,19 @@ func (r *run) logger(name string) *slog.Logger {
 			}
 			return a
 		},
-	}))
+	})))
+}
+
+type warningWriter logWriter
+
+func (w warningWriter) Write(b []byte) (int, error) {
+	w.locked(func() { w.warnings[w.name] = append(w.warnings[w.name], strings.TrimSpace(string(b))) })
+	return len(b), nil
+}
+
+func (r *run) warningsOf(name string) (lines []string) {
+	r.locked(func() { lines = slices.Clone(r.warnings[name]) })
+	return lines
 }
 
 type logWriter struct {
