@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"slices"
 
 	"praetor/internal/agent/loop"
 	"praetor/internal/agent/transport"
@@ -58,10 +59,12 @@ func (a *clientAgent) followServers(ctx context.Context, members []swim.Member, 
 	}
 	// After a restart, only this agent may remember the servers that it waits for. Telling the
 	// other cluster about them lets 'praetor force-leave' release all such agents at once.
-	s := next.Strangers()
-	if s.Foreign != nil && a.lan.AddFailed(ctx, next.OwnCluster.AsMembers(s.Awaited, dc, a.gossipConfig().Addr)) {
+	if s := next.Strangers(); s.Foreign != nil {
+		a.lan.AddFailed(ctx, next.OwnCluster.AsMembers(s.Awaited, dc, a.gossipConfig().Addr))
 		for _, server := range s.Foreign {
-			a.spawn(func() { _ = a.lan.JoinOne(ctx, server.String()) }) // otherwise a later push-pull tells it
+			if !slices.Contains(old.Strangers().Foreign, server) {
+				a.spawn(func() { _ = a.lan.JoinOne(ctx, server.String()) }) // otherwise a later push-pull tells it
+			}
 		}
 	}
 }

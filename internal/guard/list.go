@@ -46,16 +46,18 @@ var All = []Guard{
 		WayOut:   "restart it without join targets",
 	},
 	{
-		Name: "lost log", Says: []string{"lost the Raft log", "the Raft log has been cut"},
+		Name: "lost log", Says: []string{"lost the Raft log", "the Raft log has been cut", "lacks entries that this server may have acknowledged"},
 		Prevents: "losing acknowledged writes through the vote of a server whose log was removed or cut",
 		Stops:    "that server's votes and reads, until a leader has sent it the log",
 		WayOut:   "if no quorum remains, [recover](recover.md) on the server with the newest log",
 	},
 	{
-		Name: "recovery survey", Says: []string{"refused, because ", "which was also asked to recover", " listed voters to be running"},
+		Name: "recovery survey", Says: []string{
+			"refused, because ", "which was also asked to recover", " listed voters to be running", "but this server has a newer log",
+		},
 		Prevents: "a recovery that discards a newer log or an earlier recovery",
 		Stops:    "that recovery",
-		WayOut:   "stop the server that it names, and run `praetor operator raft recover` again",
+		WayOut:   "run `praetor operator raft recover` on the server with the newer log; after an earlier recovery, run it again",
 	},
 	{
 		Name: "divergence", Says: []string{"the histories of the cluster have diverged", "and no majority is known "},

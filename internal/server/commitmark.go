@@ -66,13 +66,20 @@ func (m CommitMark) provesCut(stored raft.Stored) bool {
 	return l.seek(m.Position) != m.Position
 }
 
-// cutLogReason explains that the log was cut, until this server finds a leader.
+// cutLogReason explains that this server has lost entries, while it has no leader to resend them.
 func (s *Server) cutLogReason() string {
-	if !s.logWasCut || s.raft.Leader() != "" {
+	var lost string
+	switch {
+	case s.raft.Leader() != "":
+		return ""
+	case s.logWasCut:
+		lost = fmt.Sprintf("the Raft log has been cut: it ends at index %d, but raft/committed shows that it had entry %v",
+			s.raft.LastIndex(), s.cfg.CommitMark.Position)
+	case s.raft.Newcomer() && s.inCluster():
+		lost = fmt.Sprintf("the Raft log in %s lacks entries that this server may have acknowledged", s.cfg.DataDir)
+	default:
 		return ""
 	}
-	lost := fmt.Sprintf("the Raft log has been cut: it ends at index %d, but raft/committed shows that it had entry %v",
-		s.raft.LastIndex(), s.cfg.CommitMark.Position)
 	if !s.inCluster() {
 		return lost + ". Start the other servers; if none has the data, stop this server and " + s.wipeAdvice()
 	}

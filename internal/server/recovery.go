@@ -137,11 +137,30 @@ func (s *Server) receiveReport(now time.Duration, from raft.NodeID, report *Repo
 		s.recovery.reports[from] = receivedReport{*report, now}
 	} else if report.Recovering {
 		s.send(from, s.reportMessage())
+		if report.Cluster == s.raft.Cluster() && report.Last.Compare(s.raft.Last()) < 0 {
+			s.outranked = from
+		}
 	}
+}
+
+// outrankedReason advises a recovery on this server if its log is blocking one elsewhere. Only
+// this server knows the command, which names its data directory.
+func (s *Server) outrankedReason() string {
+	if s.outranked == "" || s.recovery != nil {
+		return ""
+	}
+	return fmt.Sprintf("%s was asked to recover the cluster, but this server has a newer log; to recover from it, "+
+		"stop this server and %s", s.nameOf(s.outranked), s.recoverAdvice())
 }
 
 // runRecovery repeats the survey until the recovery has ended.
 func (s *Server) runRecovery(now time.Duration) {
+	if s.isSurveying() && s.isLeader() {
+		s.raft.StepDown(now) // a sole voter has elected itself at startup
+	}
+	if s.raft.Leader() != "" {
+		s.outranked = ""
+	}
 	r := s.recovery
 	if r != nil && r.applied && raft.Term(s.machine.View.Term).Epoch() == s.raft.Epoch() {
 		s.endRecovery(RecoveryApplied) // the recovery is committed; a crash before this point would have lost it
@@ -221,7 +240,10 @@ func (s *Server) decideRecovery(now time.Duration, others []raft.NodeID) {
 	if now-r.blockedAt < wait {
 		return
 	}
-	if old := s.raft.Config(); sameVoters(members, old) && !old.Joint() && !s.raft.Newcomer() && maxEpoch <= s.raft.Epoch() {
+	// A sole voter always starts an epoch. It may be a copy, and nothing else would tell it from
+	// the original.
+	old := s.raft.Config()
+	if sameVoters(members, old) && len(old.Voters) > 1 && !old.Joint() && !s.raft.Newcomer() && maxEpoch <= s.raft.Epoch() {
 		s.warn(now, "recovery: not needed because the listed servers are already the voters")
 		s.endRecovery(RecoveryIgnored)
 	} else if err := s.raft.Recover(now, members, s.raft.NextEpoch(maxEpoch, s.cfg.Recovery.Unix)); err != nil {

@@ -44,14 +44,15 @@ type Effects struct {
 type Server struct {
 	cfg Config
 	*swim.Pool
-	raft     *raft.Raft
-	machine  state.Machine
-	entryBuf []state.Entry // reused by stateEntries
-	writes   writeTable
-	barriers barriers
-	duties   leaderDuties
-	boot     bootstrap
-	recovery *recovery // nil unless Config.Recovery is in progress
+	raft      *raft.Raft
+	machine   state.Machine
+	entryBuf  []state.Entry // reused by stateEntries
+	writes    writeTable
+	barriers  barriers
+	duties    leaderDuties
+	boot      bootstrap
+	recovery  *recovery   // nil unless Config.Recovery is in progress
+	outranked raft.NodeID // a server with an older log that has asked to recover since the last leader
 
 	snapshots   snapshotSchedule
 	loading     loadState

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"time"
 
 	"praetor/internal/roster"
@@ -127,7 +128,7 @@ func (s *Server) blockedReason() string {
 	case s.missedRecovery():
 		return s.missedRecoveryReason()
 	}
-	return s.divergenceReason()
+	return cmp.Or(s.outrankedReason(), s.divergenceReason())
 }
 
 // Check returns an error describing a violated Raft invariant, or nil. It reads the

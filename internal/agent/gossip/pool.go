@@ -312,18 +312,13 @@ func (p *Pool) announceLeave(ctx context.Context) error {
 	}
 }
 
-// AddFailed adds members as failed, and reports whether any of them was unknown. See
-// [swim.Pool.AddFailed].
-func (p *Pool) AddFailed(ctx context.Context, members []swim.Member) bool {
-	var added atomic.Bool                          // Call may return early
+// AddFailed adds those of the members that are unknown, as failed. See [swim.Pool.AddFailed].
+func (p *Pool) AddFailed(ctx context.Context, members []swim.Member) {
 	_ = p.Loop.Call(ctx, func(now time.Duration) { // fails only during shutdown
 		for _, m := range members {
-			if p.core.AddFailed(now, m) {
-				added.Store(true)
-			}
+			p.core.AddFailed(now, m)
 		}
 	})
-	return added.Load()
 }
 
 // ForceLeave changes the state of a failed member to left.
