@@ -292,7 +292,9 @@ func removeCAInUse(in *incident) {
 	expectClosed()
 	in.expectLockedOut(outdated)
 	outdated.installCertificates()
-	in.reload(outdated)
+	outdated.saveConfig()
+	// SIGHUP, as the manual advises: a request would need a server to resolve its token.
+	panicOnError(outdated.process.Load().agent.Reload(in.ctx))
 	in.sleep(connCloseTimeout)
 }
 

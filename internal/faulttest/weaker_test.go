@@ -115,3 +115,33 @@ func disableVerification(in *incident) {
 		guest.kill()
 	}
 }
+
+// denyWithWarmCaches changes the default policy from allow to deny on two of three servers. The
+// agents that keep running must stop serving what they have cached for the anonymous token.
+func denyWithWarmCaches(in *incident) {
+	in.powerOff(in.dc.nodes...)
+	for _, n := range in.dc.nodes {
+		n.set("acl.default_policy", "allow")
+		n.set("acl.tokens.dns", "")
+	}
+	in.dc.nodes[3].config["acl"] = object{"enabled": false}
+	in.start(in.dc.nodes...)
+	u, unchanged := in.withToken("").asserting(revoked), in.dc.nodes[2:]
+	expect := func(timeout time.Duration, instances, status int) {
+		u.concurrently(len(unchanged), func(u *user, i int) {
+			u.via = unchanged[i]
+			u.within(timeout, func() {
+				u.send("GET", "health/service/baseline?cached", nil).wantOK().wantField("#", instances)
+				u.sendDNS("baseline.service", dns.TypeA).wantStatus(status)
+			})
+		})
+	}
+	// The clients must use the server that keeps running, so that no connection breaks.
+	in.partition(in.dc.nodes[3:], in.dc.servers[:2], 8300)
+	expect(recoveryTimeout, 1, 200)
+	for _, n := range in.dc.servers[:2] {
+		in.whileStopped(n, func() { n.set("acl.default_policy", "deny") })
+		in.awaitLeader(n)
+	}
+	expect(tokenTTL, 0, 404)
+}
