@@ -452,3 +452,21 @@ func TestAddFailedSpreadsTheEntry(t *testing.T) {
 		t.Errorf("another member knows %+v", m)
 	}
 }
+
+func TestReinstalledMemberWithTheSameIncarnationIsNoticed(t *testing.T) {
+	p, c := newTestPool(t), DefaultLAN()
+	c.Name, c.ID, c.Addr, c.Label, c.Rand = "db-1", "new", hostAddr(2), "lab", rand.New(rand.NewPCG(1, 1))
+	reinstalled, err := New(0, c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	gossip := func() { p.Packet(0, hostAddr(3), buildMessage(appendClaim(nil, reinstalled.self, ""))) }
+	gossip()
+	for _, packet := range p.Effects().Packets {
+		reinstalled.Packet(0, hostAddr(1), packet.Data)
+	}
+	gossip()
+	if m, _ := p.Member("db-1"); m.ID != "new" {
+		t.Errorf("db-1 is still %+v", m)
+	}
+}

@@ -38,6 +38,10 @@ func (p *Pool) applyUpdate(c claim) {
 		p.acceptClaim(m, c)
 	case c.state == Suspect && c.versionedState == m.versionedState():
 		p.confirmSuspicion(m, string(c.accuser))
+	case c.state == Alive && c.versionedState == m.versionedState() && m.ID != string(c.ID):
+		// A node was reinstalled, and has reached its predecessor's incarnation. Neither claim
+		// supersedes the other, so show ours to the process at that address, which raises its own.
+		p.send(m.Addr, appendClaim(nil, m, ""))
 	}
 }
 
