@@ -21,7 +21,7 @@ func (a *API) agentRoutes() []route {
 		{path: "/v1/agent/join/", audience: users, local: true, methods: []method{{"PUT", "wan", agentWrite, a.agentJoin}}},
 		{path: "/v1/agent/leave", audience: users, local: true, methods: []method{{"PUT", "", agentWrite, a.agentLeave}}},
 		{path: "/v1/agent/leave-wan", audience: users, local: true, methods: []method{{"PUT", "", operatorWrite, a.agentLeaveWAN}}},
-		{path: "/v1/agent/force-leave/", audience: users, local: true, putDeletes: true, methods: []method{{"PUT", "prune wan", operatorWrite, a.agentForceLeave}}},
+		{path: "/v1/agent/force-leave/", audience: users, local: true, putDeletes: true, methods: []method{{"PUT", "prune wan", operatorOrUnclustered, a.agentForceLeave}}},
 		{path: "/v1/agent/reload", audience: users, local: true, methods: []method{{"PUT", "", agentWrite, a.agentReload}}},
 		{path: "/v1/agent/maintenance", audience: users, local: true, methods: []method{{"PUT", "enable reason", localNodeWrite, a.agentMaintenance}}},
 	}

@@ -50,6 +50,9 @@ var (
 	// After its primary datacenter is rebuilt, a secondary datacenter may be unable to
 	// resolve any token except agent_recovery until it has accepted the new primary.
 	operatorOrRecovery = &permission{text: "operator write, or the server's `agent_recovery` token"}
+	// New servers do not form a cluster while failed ones are listed, so they can resolve no
+	// other token until those have been forced to leave.
+	operatorOrUnclustered = &permission{"operator write, or the `agent_recovery` token of a server that is in no cluster", forceLeaveRequests}
 
 	agentRead      = agentPermission("agent read", acl.Agent.Read)
 	agentWrite     = agentPermission("agent write", acl.Agent.Write)
@@ -309,4 +312,11 @@ func (c *call) canReadResult(r state.OpResult) bool {
 
 func (c *call) canReadCheck(check *catalog.Check) bool {
 	return c.caller.May(acl.CheckOwnerRequest(check, acl.Read))
+}
+
+func forceLeaveRequests(a *API, c *call) []acl.Request {
+	if c.caller.IsRecovery() && a.cfg.Store != nil && len(a.cfg.Cluster().Config.Voters) == 0 {
+		return nil
+	}
+	return []acl.Request{acl.Operator.Write("")}
 }

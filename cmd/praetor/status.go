@@ -36,7 +36,7 @@ Exit status:
 
     0  nothing is failing; maintenance does not count
     1  warning: a server, a node or some instances are failing
-    2  critical: no leader, a guard is stopping the agent, or a service has no usable instance
+    2  critical: no leader, a guard stops the agent, or a service is unusable
     3  unknown: no response, no permission, or a wrong command line`,
 	failureCode: exitStatusUnknown,
 	options: func(fs *flag.FlagSet) action {

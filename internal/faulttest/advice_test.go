@@ -51,6 +51,7 @@ var remedies = []remedy{
 		json.Unmarshal([]byte(args[1]), &value) // a bare word remains a string
 		in.whileStopped(r.agent, func() { r.agent.set(args[0], value) })
 	}},
+	{regexp.MustCompile(`run '(praetor force-leave [^']+)' on this server`), forceLeaveOnNewServer},
 	{regexp.MustCompile(`wipe (?:the|its) data directory`), func(in *incident, r refusal, _ []string) {
 		in.whileStopped(r.agent, r.agent.wipe)
 	}},
@@ -69,6 +70,16 @@ func (in *incident) restoreService(agents ...*node) {
 // followAdvice does exactly what the agents advise, one step at a time, until they all
 // serve. It never follows the same advice from one agent twice.
 func (in *incident) followAdvice(agents ...*node) {
+	in.followAdviceUntil(func(u *user) *response {
+		if r := u.send("PUT", "kv/ready", ""); r.status != 200 {
+			return r
+		}
+		return u.send("GET", "kv/ready?consistent", nil)
+	}, agents)
+}
+
+// followAdviceUntil is like followAdvice. An agent serves once probe returns status 200.
+func (in *incident) followAdviceUntil(probe func(*user) *response, agents []*node) {
 	in = &incident{user: in.asserting(adviceWorks).withoutThinkTime(), operator: in.operator}
 	followed := map[refusal]bool{}
 	follow := func(r refusal) bool {
@@ -88,7 +99,7 @@ func (in *incident) followAdvice(agents ...*node) {
 		return false
 	}
 	for since := time.Now(); ; in.sleep(time.Second) {
-		refusals := in.refusals(agents)
+		refusals := in.refusals(probe, agents)
 		if len(refusals) == 0 {
 			return
 		}
@@ -107,13 +118,9 @@ func (in *incident) followAdvice(agents ...*node) {
 
 // refusals returns the messages of the agents that do not serve: first the errors with
 // which they exited, then their responses, and then their warnings, newest first.
-func (in *incident) refusals(agents []*node) []refusal {
+func (in *incident) refusals(probe func(*user) *response, agents []*node) []refusal {
 	responses := make([]*response, len(agents))
-	in.concurrently(len(agents), func(u *user, i int) {
-		if responses[i] = u.viaAgent(agents[i]).send("PUT", "kv/ready", ""); responses[i].status == 200 {
-			responses[i] = u.viaAgent(agents[i]).send("GET", "kv/ready?consistent", nil)
-		}
-	})
+	in.concurrently(len(agents), func(u *user, i int) { responses[i] = probe(u.viaAgent(agents[i])) })
 	in.sleep(0) // if the run has ended, some responses are missing
 	var exits, errors, warnings []refusal
 	for i, n := range agents {
@@ -188,5 +195,17 @@ func stopDrillMember(in *incident, _ refusal, args []string) {
 		if n.name == args[0] {
 			n.stop()
 		}
+	}
+}
+
+func forceLeaveOnNewServer(in *incident, r refusal, args []string) {
+	u := in.viaAgent(r.agent)
+	if in.hasACLs() {
+		if u = u.withToken("recover-" + r.agent.name); !r.agent.hasRecoveryToken() {
+			in.whileStopped(r.agent, func() { r.agent.set("acl.tokens.agent_recovery", u.secret) })
+		}
+	}
+	for _, name := range memberName.FindAllString(args[0], -1) {
+		u.within(time.Minute, func() { u.send("PUT", "agent/force-leave/"+name, nil).wantOK() })
 	}
 }

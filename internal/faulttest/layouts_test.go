@@ -57,6 +57,7 @@ func TestProceduresInChosenLayouts(t *testing.T) {
 		{"agents with weaker ACL settings", secure, 6, startWeakerAgent},
 		{"all servers lose their ACL settings", layout{Servers: []int{3}, Encryption: "key", DownPolicy: "deny"}, 1, dropACLSettings},
 		{"caches follow the default policy", layout{Servers: []int{3}, Encryption: "key", DownPolicy: "extend-cache", CacheDNS: true}, 1, denyWithWarmCaches},
+		{"caches for outages follow it too", layout{Servers: []int{3}, Encryption: "key", DownPolicy: "extend-cache"}, 1, denyWithWarmCaches},
 		{"gossip and TLS verification disabled", secure, 1, disableVerification},
 		{"initial TTL status", layout{Servers: []int{1}, Encryption: "none"}, 8, restartBeforeReport},
 	} {

@@ -2,6 +2,7 @@ package faulttest
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/miekg/dns"
@@ -51,7 +52,17 @@ func rebuildServers(in *incident) {
 	}
 	in.logAction("  rebuild as %v; new addresses: %t", servers, newAddresses)
 	in.net.SetName(in.dc.name+".test", servers[0].addr, servers[len(servers)-1].addr)
+	if early := running(clients); len(early) > 0 && in.rng.IntN(2) == 0 { // a client tells them of the old servers
+		servers[0].set("retry_join", []any{in.dc.name + ".test", early[0].addr})
+	}
 	in.start(servers...)
+	in.followAdviceUntil(func(u *user) *response {
+		r := u.send("GET", "status/leader", nil)
+		if !strings.Contains(r.body, ":") {
+			r.status = 500
+		}
+		return r
+	}, servers)
 	if hasTwoDatacenters(in.layout) {
 		u := in.viaAgent(in.dcs[0].servers[0]).asserting(recovers)
 		u.within(recoveryTimeout, func() { u.put("operator/datacenter/accept/"+in.dc.name, nil) })

@@ -143,5 +143,14 @@ func denyWithWarmCaches(in *incident) {
 		in.whileStopped(n, func() { n.set("acl.default_policy", "deny") })
 		in.awaitLeader(n)
 	}
-	expect(tokenTTL, 0, 404)
+	if in.CacheDNS {
+		expect(tokenTTL, 0, 404)
+		return
+	}
+	// Without use_cache, the last result is kept for outages, and only a query would replace it.
+	in.sleep(tokenTTL)
+	in.powerOff(in.dc.servers...)
+	for _, n := range unchanged[1:] {
+		u.viaAgent(n).sendDNS("baseline.service", dns.TypeA).wantStatus(500)
+	}
 }

@@ -46,6 +46,12 @@ var All = []Guard{
 		WayOut:   "restart it without join targets",
 	},
 	{
+		Name: "failed cluster", Says: []string{"this server does not start a new cluster"},
+		Prevents: "new servers starting an empty cluster while the real one is down",
+		Stops:    "their bootstrap, for as long as gossip lists a failed server",
+		WayOut:   "run `praetor force-leave` for those servers, which the `agent_recovery` token may do",
+	},
+	{
 		Name: "lost log", Says: []string{"lost the Raft log", "the Raft log has been cut", "lacks entries that this server may have acknowledged"},
 		Prevents: "losing acknowledged writes through the vote of a server whose log was removed or cut",
 		Stops:    "that server's votes and reads, until a leader has sent it the log",

@@ -2,9 +2,12 @@ package server
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"praetor/internal/lib/shell"
 	"praetor/internal/roster"
 	"praetor/raft"
 	"praetor/swim"
@@ -29,9 +32,11 @@ import (
 type bootstrap struct {
 	enabled        bool            // this server may still bootstrap a cluster
 	onHold         bool            // do not bootstrap alone until ReleaseBootstrap is called
+	joining        bool            // despite Config.Bootstrap, because gossip lists a server of a cluster
 	membersChanged bool            // since runBootstrap last ran
 	advertised     roster.Identity // the identity in this server's gossip tags
 	cluster        raft.ClusterID
+	blockedBy      string      // why gossip keeps this server out of any cluster
 	peers          []raft.Peer // the initial configuration, while this server is a candidate
 }
 
@@ -58,15 +63,19 @@ func (s *Server) runBootstrap(now time.Duration) {
 		b.enabled, b.advertised = b.enabled && identity.Cluster == 0, identity
 		s.Pool.SetTags(now, s.tags())
 	}
+	if b.membersChanged && !s.inCluster() {
+		b.blockedBy, b.membersChanged = cmp.Or(s.keptOutReason(), s.failedClusterReason()), b.enabled
+	}
 	if !b.enabled || !b.membersChanged || s.raft.LastIndex() > 0 {
 		return
 	}
 	b.membersChanged = false
 	peers, existingMember := s.initialVoters()
-	if existingMember != "" && s.cfg.Bootstrap {
-		s.trace(now, "bootstrap: %s already belongs to a cluster; waiting to be added to it instead of bootstrapping", existingMember)
-		s.cfg.Bootstrap, b.enabled = false, false // the leader does not add a server with the bootstrap tag
-		s.Pool.SetTags(now, s.tags())
+	if joining := existingMember != ""; s.cfg.Bootstrap && joining != b.joining {
+		if b.joining = joining; joining {
+			s.trace(now, "bootstrap: %s already belongs to a cluster; waiting to be added to it instead of bootstrapping", existingMember)
+		}
+		s.Pool.SetTags(now, s.tags()) // the leader does not add a server with the bootstrap tag
 	}
 	if slices.Equal(peers, b.peers) {
 		return
@@ -86,7 +95,8 @@ func (s *Server) runBootstrap(now time.Duration) {
 
 // initialVoters returns the voters of the cluster that this server should bootstrap
 // now, or nil if it should not. If another server already belongs to a cluster,
-// existingMember is its name, and that cluster's leader will add this server.
+// existingMember is its name, and that cluster's leader will add this server. A failed
+// server counts, because it may return with the data.
 func (s *Server) initialVoters() (_ []raft.Peer, existingMember string) {
 	expect := s.cfg.Expect
 	if s.cfg.Bootstrap {
@@ -124,4 +134,25 @@ func (s *Server) initialVoters() (_ []raft.Peer, existingMember string) {
 		return nil, ""
 	}
 	return append(sameExpect, noExpect...)[:expect], ""
+}
+
+// failedClusterReason explains that this server would bootstrap a cluster, were it not for the
+// failed servers of another. It returns "" if that is not so.
+func (s *Server) failedClusterReason() string {
+	var names, commands []string
+	for _, m := range s.Pool.Members() {
+		switch a := roster.ParseAgent(m); {
+		case m.State.Gone() || !a.Server || a.Datacenter != s.cfg.Datacenter || a.Cluster == 0:
+		case m.State.Live():
+			return ""
+		default:
+			names, commands = append(names, m.Name), append(commands, "praetor force-leave "+shell.Quote(m.Name))
+		}
+	}
+	if names == nil || !s.boot.enabled {
+		return ""
+	}
+	return fmt.Sprintf("this server does not start a new cluster, because the failed servers %s may return with the data. "+
+		"Start them or, if they are permanently gone, run '%s' on this server; with ACLs, use acl.tokens.agent_recovery",
+		strings.Join(names, ", "), strings.Join(commands, " && "))
 }

@@ -21,7 +21,7 @@ func (s *Server) tags() map[string]string {
 	if s.cfg.History.Disabled {
 		t[roster.TagNoHistory] = "1"
 	}
-	if s.cfg.Bootstrap {
+	if s.cfg.Bootstrap && !s.boot.joining {
 		t[roster.TagBootstrap] = "1"
 	}
 	if s.cfg.Expect > 0 {

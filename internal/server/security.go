@@ -20,7 +20,6 @@ type securityState struct {
 	startedEmpty bool
 	stale        bool           // a server's gossip entry has changed since the last step
 	inputs       securityInputs // the other inputs of the last step
-	keptOut      string         // see keptOutReason
 	proposedAt   raft.Position  // the last record that this server proposed
 }
 
@@ -50,7 +49,6 @@ func (s *Server) updateSecurity(now time.Duration) {
 		})
 	} else {
 		sec.Mode = roster.FollowMode(sec.Mode, s.Pool.Members(), s.cfg.Datacenter, roster.Identity{})
-		sec.keptOut = s.keptOutReason()
 	}
 	if sec.Equal(old) {
 		return
@@ -106,7 +104,7 @@ func securityMismatch(cluster security.Record, m swim.Member) string {
 // keptOutReason returns why a cluster in the gossip pool will not add this server, which is in
 // none, or "". The leader decides, but the operator looks at the new server's log.
 func (s *Server) keptOutReason() string {
-	cluster := security.Record{Mode: s.security.Mode}
+	cluster := security.Record{Mode: roster.FollowMode(0, s.Pool.Members(), s.cfg.Datacenter, roster.Identity{})}
 	var names []string
 	for _, m := range s.Pool.Members() {
 		if a, sec := roster.ParseAgent(m), roster.ParseSecurity(m); a.Server && a.Cluster != 0 && sec.Live && sec.HasSettings {

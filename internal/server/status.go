@@ -121,8 +121,8 @@ func (s *Server) matchesStatus(st *Status) bool {
 // blockedReason returns the value for Status.BlockedReason.
 func (s *Server) blockedReason() string {
 	switch {
-	case !s.inCluster() && s.security.keptOut != "":
-		return s.security.keptOut
+	case !s.inCluster() && s.boot.blockedBy != "":
+		return s.boot.blockedBy
 	case s.isSurveying() && s.recovery.blockedBy != "":
 		return "recovery: " + s.recovery.blockedBy
 	case s.missedRecovery():
