@@ -124,6 +124,9 @@ func TestUpgradeWithoutACLSettingsServesNothing(t *testing.T) {
 		if resp := p.mustDo(403, "GET", "/v1/kv/a", ""); !strings.Contains(resp.body, "restart it with 'acl.enabled = true'") {
 			t.Errorf("the refusal is %q", resp.body)
 		}
+		if out, _, code := runCLI(t, "status", "-http-addr="+ip+":8500"); code != exitStatusCritical || !strings.Contains(out, "has no ACLs") {
+			t.Errorf("praetor status exited with %d:\n%s", code, out)
+		}
 	}
 	p.args = append(p.args, "-hcl=acl { enabled = false }")
 	p.restartWithBinary("")

@@ -14,6 +14,7 @@ import (
 	"praetor/api/client"
 	"praetor/catalog"
 	"praetor/internal/apitypes"
+	"praetor/internal/guard"
 )
 
 var statusCommand = command{
@@ -60,6 +61,9 @@ func status(ctx context.Context, c *invocation, asJSON, all bool) error {
 	}
 	s, err := fetchStatus(ctx, c, service)
 	switch {
+	case err != nil && isRefusal(err):
+		fmt.Fprintf(c.stdout, "CRITICAL\nNot serving: %v\n", err)
+		return exitCode(exitStatusCritical)
 	case err != nil:
 		return err
 	case s.Level == apitypes.LevelOK && s.Filtered && service == "" && len(s.Quorum.Servers) == 0:
@@ -79,6 +83,12 @@ func status(ctx context.Context, c *invocation, asJSON, all bool) error {
 		return exitCode(exitStatusWarning)
 	}
 	return exitCode(exitStatusCritical)
+}
+
+// isRefusal reports whether err comes from a guard that rejects even the request for the status.
+func isRefusal(err error) bool {
+	_, found := guard.Of(err.Error())
+	return found
 }
 
 // statusTimeout is longer than an agent takes to give up on its servers.

@@ -135,7 +135,8 @@ func (a *serverAgent) readPeersFile(s raft.Stored) (*server.Recovery, error) {
 		members, err = parsePeers(b, raft.Peer{ID: raft.NodeID(a.nodeID), Addr: a.serverAddr().String()}, old)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("recover the cluster with %s: %w; correct the file, or remove it to start normally", path, err)
+		return nil, fmt.Errorf("recover the cluster with %s: %w; correct the file or, to start normally, run 'rm %s'",
+			path, err, shell.Quote(path))
 	}
 	a.log.Warn("agent: found " + path + "; checking with the other servers before recovering the cluster")
 	recovery := &server.Recovery{Members: members, Unix: time.Now().Unix()}

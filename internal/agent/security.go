@@ -41,8 +41,10 @@ func (a *Agent) enforce(r security.Record) {
 	next := &enforced{Record: r}
 	if a.cfg.Server.Enabled && own.MustRefuse(r.Mode) {
 		alternative := "or, on all servers, set acl.enabled = false if you intend to disable ACLs"
-		if !own.ACLUnset {
-			alternative = "it also serves again once the other servers have ACLs disabled"
+		if file := a.data.Path(datadir.Security); r.Voters == nil && file != "" {
+			alternative += ", and remove " + file + " if this server does not belong to that cluster"
+		} else if !own.ACLUnset {
+			alternative = "it also serves again once the other running servers have ACLs disabled"
 		}
 		next.refusal = fmt.Errorf("this server serves no data because it has no ACLs, but its cluster checks tokens, "+
 			"according to %s. Give it the other servers' acl settings, and restart it with 'acl.enabled = true'; %s",
@@ -116,11 +118,13 @@ func (a *Agent) loadSecurity() error {
 
 // storeSecurity writes the mode to disk whenever it changes, until ctx is canceled.
 func (a *Agent) storeSecurity(ctx context.Context) {
-	for ctx.Err() == nil {
+	for {
 		select {
 		case <-a.enforcer.changed:
 		case <-ctx.Done():
-			if len(a.enforcer.changed) == 0 {
+			select {
+			case <-a.enforcer.changed: // store the last change before stopping
+			default:
 				return
 			}
 		}
@@ -138,7 +142,7 @@ func (a *Agent) storeSecurity(ctx context.Context) {
 			err = a.data.Remove(datadir.ACLInUse)
 		}
 		if err != nil {
-			a.log.Warn("security: cannot store the cluster's mode", "error", err)
+			a.log.Warn("security: cannot store the cluster's mode; after a restart, this agent must learn it again", "error", err)
 		}
 	}
 }

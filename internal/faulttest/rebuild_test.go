@@ -69,6 +69,9 @@ func rebuildServers(in *incident) {
 	}
 	in.awaitLeader(servers[0])
 	u := in.viaAgent(servers[0])
+	if n := servers[len(servers)/2]; in.hasACLs() && n.hasRecoveryToken() { // it is in a cluster now
+		in.viaAgent(n).withToken("recover-"+n.name).asserting(authorized).send("PUT", "agent/force-leave/s99", nil).wantStatus(403)
+	}
 	for _, step := range shuffled(in.rng, []func(){
 		func() {
 			in.logAction("  restore the backup")

@@ -57,7 +57,11 @@ func TestManualIsCurrent(t *testing.T) {
 	const file = "../../docs/manual/guards.md"
 	page := []byte(manualIntro)
 	for _, g := range All {
-		page = fmt.Appendf(page, "| %s | `%s` | %s | %s | %s |\n", g.Name, strings.Trim(g.Says[0], " :"), g.Prevents, g.Stops, g.WayOut)
+		var phrases []string
+		for _, phrase := range g.Says {
+			phrases = append(phrases, "`"+strings.Trim(phrase, " :")+"`")
+		}
+		page = fmt.Appendf(page, "| %s | %s | %s | %s | %s |\n", g.Name, strings.Join(phrases, ", "), g.Prevents, g.Stops, g.WayOut)
 	}
 	if script.Rewriting() {
 		if err := os.WriteFile(file, page, 0o644); err != nil {

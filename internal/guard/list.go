@@ -16,7 +16,7 @@ var All = []Guard{
 		WayOut:   "run the program that wrote the log, or use another `-data-dir`",
 	},
 	{
-		Name: "unusable file", Says: []string{" is unusable: ", "open the log in "},
+		Name: "unusable file", Says: []string{" is unusable: ", " is corrupt at offset ", "recover the cluster with "},
 		Prevents: "acting on a corrupt [file](data-directory.md) that the agent cannot do without",
 		Stops:    "that agent's start",
 		WayOut:   "remove the file that it names; for the Raft log, remove `raft` as a whole",
@@ -66,10 +66,16 @@ var All = []Guard{
 		WayOut:   "run `praetor operator raft recover` on the server with the newer log; after an earlier recovery, run it again",
 	},
 	{
-		Name: "divergence", Says: []string{"the histories of the cluster have diverged", "and no majority is known "},
+		Name: "divergence", Says: []string{"the histories of the cluster have diverged"},
 		Prevents: "[replicas that differ](divergence.md), after a restore from files or a missed recovery",
 		Stops:    "the server that differs, which keeps its data",
 		WayOut:   "save its data, then remove its `raft` directory",
+	},
+	{
+		Name: "disputed data", Says: []string{"and no majority is known "},
+		Prevents: "reads from a follower that [differs](divergence.md) from its leader",
+		Stops:    "that follower's reads",
+		WayOut:   "start the other servers, and the majority decides",
 	},
 	{
 		Name: "missed recovery", Says: []string{"the cluster was recovered without this server"},
@@ -96,7 +102,7 @@ var All = []Guard{
 		WayOut:   "restart the voters with the weaker setting",
 	},
 	{
-		Name: "newcomer", Says: []string{"cannot be added "},
+		Name: "newcomer", Says: []string{"cannot be added ", "has a log from before the recovery"},
 		Prevents: "adding a server of another cluster or epoch, of too old a release, or whose ACL settings would make a server serve no data",
 		Stops:    "that server from joining Raft",
 		WayOut:   "correct that server as the message says, and restart it",

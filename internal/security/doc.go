@@ -14,8 +14,8 @@
 // Each requirement of the mode follows the same two rules:
 //
 //   - It is added once at least half of the voters have it, so that no quorum is without it.
-//   - It is dropped once a quorum has explicitly turned it off and no live voter still has it.
-//     A failed voter therefore cannot keep it. [Record.Chosen] describes the one exception.
+//   - It is dropped once a quorum is without it and no live voter still has it. A failed
+//     voter therefore cannot keep it. [Settings.ACLUnset] and [Record.Chosen] are the exceptions.
 //
 // The file and the gossiped mode are hints. They cover the time until a server has caught up
 // with the log, clusters whose oldest server cannot read the record, and agents that have no

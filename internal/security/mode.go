@@ -82,12 +82,13 @@ type Settings struct {
 // turnsOff reports whether the settings deliberately omit a requirement.
 func (s Settings) turnsOff(r Mode) bool { return !s.Mode.Has(r) && !(s.ACLUnset && ACL.Has(r)) }
 
-// related returns the ACL settings if r is about ACLs, and otherwise the other settings.
-func (s Settings) related(r Mode) Settings {
+// related returns the ACL requirements of s if r is one, and otherwise the others. It ignores
+// ACLUnset, which an upgrade from a62e9952 can change by itself.
+func (s Settings) related(r Mode) Mode {
 	if ACL.Has(r) {
-		return Settings{s.Mode & ACL, s.ACLUnset}
+		return s.Mode & ACL
 	}
-	return Settings{Mode: s.Mode & Transport}
+	return s.Mode & Transport
 }
 
 // MustRefuse reports whether a server with these settings must serve no data in a cluster with

@@ -104,6 +104,9 @@ func (r Record) next(in Input) Record {
 			next.Voters = append(next.Voters, Voter{m.ID, settings})
 		}
 	}
+	// A quorum that has disabled ACLs could serve nothing if they stayed in force.
+	disabled := count(next.Voters, func(v Voter) bool { return v.turnsOff(Tokens) })
+	next.Chosen |= ACL.If(2*disabled > len(in.Voters))
 	for i := range len(letters) {
 		req := Mode(1 << i)
 		t, n := r.tally(next.Voters, in.Voters, req), len(in.Voters)

@@ -88,6 +88,14 @@ func TestModeFollowsTheVoters(t *testing.T) {
 			allow allow deny! -> td
 			allow allow -> td
 			off allow -> t`,
+		"the upgrade's own change of a tag is no change of the settings": `
+			start with td
+			allow unset deny -> td
+			allow off deny -> td
+			allow off deny! -> td`,
+		"a quorum can disable ACLs during the upgrade": `
+			start with td
+			off off ? ->`,
 		"or the strict server is corrected": `
 			start with td
 			allow allow deny -> td

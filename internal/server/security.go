@@ -41,6 +41,10 @@ func (s *Server) updateSecurity(now time.Duration) {
 		return
 	}
 	old := sec.Record
+	if sec.startedEmpty && sec.inputs.config.Index == 0 && s.inCluster() {
+		// The mode so far may be that of another cluster, which this server has merely seen.
+		sec.Record = security.Record{Mode: roster.FollowMode(0, s.Pool.Members(), s.cfg.Datacenter, s.identity())}
+	}
 	sec.stale, sec.inputs = false, inputs
 	if s.inCluster() {
 		sec.State = sec.Step(security.Input{
@@ -66,6 +70,7 @@ func (s *Server) votersSecurity() (voters []security.Member) {
 		voter := security.Member{ID: string(p.ID)}
 		if m, ok := s.memberOf(p.ID); ok && !s.isStranger(m) {
 			voter = roster.ParseSecurity(m)
+			voter.HasMode = voter.HasMode && roster.ParseAgent(m).Cluster != 0 // otherwise it is a hint
 		}
 		voters = append(voters, voter)
 	}

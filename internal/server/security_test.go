@@ -100,16 +100,29 @@ func TestOnlyTheLeaderChangesTheSecurityMode(t *testing.T) {
 // A file from another cluster binds only its holder, even if that server becomes the leader.
 func TestStoredModeDoesNotSpread(t *testing.T) {
 	for holder := range 3 {
-		g := newGroup(t, 3, func(i int, c *Config) {
-			withSettings(noACLs)(i, c)
-			c.Security.Mode = security.ACL.If(i == holder)
-		})
+		g := newGroup(t, 3, withSettings(noACLs))
 		g.put(g.leader(), "a", "1")
+		g.setUp(false, g.nodes...)
+		for i, n := range g.nodes {
+			g.startAndJoin(i, withSettings(noACLs, func(c *Config) { c.Security.Mode = security.ACL.If(i == holder) }), n.log)
+		}
+		g.put(g.leader(), "a", "2")
 		g.advance(5 * time.Second)
 		for _, n := range g.nodes {
 			if n.security.Mode != 0 || n.View().Security != nil {
 				t.Errorf("with the file on n%d, %s has the mode %v", holder+1, n.cfg.Name, n.security.Mode)
 			}
+		}
+	}
+}
+
+func TestNewClusterDoesNotInheritWhatItsServersHaveSeen(t *testing.T) {
+	g := newGroup(t, 3, withSettings(noACLs, func(c *Config) { c.Security.Mode = security.ACL }))
+	g.put(g.leader(), "a", "1")
+	g.advance(5 * time.Second)
+	for _, n := range g.nodes {
+		if n.security.Mode != 0 || n.View().Security != nil {
+			t.Errorf("%s has the mode %v", n.cfg.Name, n.security.Mode)
 		}
 	}
 }

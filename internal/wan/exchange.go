@@ -218,11 +218,12 @@ func (d *Directory) Receive(m Message) bool {
 // That is so if the epoch is a later one, none of the known servers has entered it, and most of
 // them are alive: such a cluster needs no recovery.
 func (d *Directory) isDrill(dc *datacenter, epoch raft.Epoch) bool {
+	if epoch <= dc.Epoch {
+		return false
+	}
 	live := 0
 	for _, m := range d.members {
 		switch a := roster.ParseAgent(m); {
-		case epoch <= dc.Epoch:
-			return false
 		case !slices.Contains(dc.Servers, serverOf(m)):
 		case a.Epoch == epoch:
 			return false
