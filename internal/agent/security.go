@@ -83,7 +83,11 @@ func (a *Agent) sourceOf(r security.Record, requirements security.Mode) string {
 			}
 		}
 	}
-	return cmp.Or(strings.Join(names, ", "), a.data.Path(datadir.Security), "the servers")
+	file := a.data.Path(datadir.Security)
+	if r.Voters != nil && file != "" {
+		file = "the voters' earlier settings, of which there is a copy in " + file
+	}
+	return cmp.Or(strings.Join(names, ", "), file, "the servers")
 }
 
 // securityFile is the format of datadir.Security. Release a62e9952 reads and writes only the

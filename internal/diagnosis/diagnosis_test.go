@@ -208,7 +208,7 @@ func TestRefusalIsCriticalAndNamesNoMemberToANarrowToken(t *testing.T) {
 		t.Errorf("Diagnose() = %+v", s)
 	}
 	in.Caller = &acl.Caller{}
-	if s := Diagnose(in); !strings.Contains(s.Refusal, `"divergence"`) || strings.Contains(s.Refusal, "s1") {
+	if s := Diagnose(in); !strings.Contains(s.Refusal, `"disputed data"`) || strings.Contains(s.Refusal, "s1") {
 		t.Errorf("without permissions, the refusal is %q", s.Refusal)
 	}
 }

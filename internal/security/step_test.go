@@ -37,78 +37,80 @@ func parseMembers(line string) (members []Member) {
 }
 
 // Each line of a script has the voters, and the mode after a step with them.
-func TestModeFollowsTheVoters(t *testing.T) {
-	for name, script := range map[string]string{
-		"one strict voter of three changes nothing": `
+var scripts = map[string]string{
+	"one strict voter of three changes nothing": `
 			unset unset unset ->
 			unset unset deny ->
 			unset unset deny! ->`,
-		"a server that lacks -secure does not open a new cluster": `deny deny unset -> td`,
-		"a tie goes to the stricter setting":                      `allow deny -> td`,
-		"ACLs are enforced only at the end of a rolling restart": `
+	"a server that lacks -secure does not open a new cluster": `deny deny unset -> td`,
+	"a tie goes to the stricter setting":                      `allow deny -> td`,
+	"ACLs are enforced only at the end of a rolling restart": `
 			allow unset unset ->
 			allow allow unset ->
 			allow allow allow -> t
 			deny allow allow -> t
 			deny deny allow -> td`,
-		"a failed voter does not delay that": `allow allow unset! -> t`,
-		"ACLs are turned off in two rolling restarts": `
+	"a failed voter does not delay that": `allow allow unset! -> t`,
+	"ACLs are turned off in two rolling restarts": `
 			deny deny deny -> td
 			allow deny deny -> td
 			allow allow deny -> td
 			allow allow allow -> t
 			off off allow -> t
 			off off off ->`,
-		"or all at once": `
+	"or all at once": `
 			deny deny deny -> td
 			off ? ? -> td
 			off off ? ->`,
-		"omitted settings never turn ACLs off": `
+	"omitted settings never turn ACLs off": `
 			deny deny deny -> td
 			unset unset unset -> td
 			off unset unset -> td
 			off off unset ->`,
-		"a failed voter cannot keep a requirement": `
+	"a failed voter cannot keep a requirement": `
 			kc kc kc -> kc
 			k kc kc! -> kc
 			k k kc! -> k
 			k k kc -> k`,
-		"not even if it fails after the others have changed": `
+	"not even if it fails after the others have changed": `
 			deny deny deny -> td
 			off off deny -> td
 			off off deny! ->`,
-		"the servers can be replaced instead of restarted": `
+	"the servers can be replaced instead of restarted": `
 			deny deny deny -> td
 			deny deny deny allow allow allow allow -> td
 			? ? ? allow allow allow allow -> t`,
-		"an upgrade keeps what one strict server enforced, until the settings change": `
+	"an upgrade keeps what one strict server enforced, until the settings change": `
 			start with td
 			allow allow ? -> td
 			allow allow deny -> td
 			allow allow deny! -> td
 			allow allow -> td
 			off allow -> t`,
-		"the upgrade's own change of a tag is no change of the settings": `
+	"the upgrade's own change of a tag is no change of the settings": `
 			start with td
 			allow unset deny -> td
 			allow off deny -> td
 			allow off deny! -> td`,
-		"a quorum can disable ACLs during the upgrade": `
+	"a quorum can disable ACLs during the upgrade": `
 			start with td
 			off off ? ->`,
-		"or the strict server is corrected": `
+	"or the strict server is corrected": `
 			start with td
 			allow allow deny -> td
 			allow allow allow -> t`,
-		"a file cannot keep what no voter has": `
+	"a file cannot keep what no voter has": `
 			start with tdc
 			off ? ? -> tdc
 			off off off ->`,
-		"a minority cannot drop one while the others are down": `
+	"a minority cannot drop one while the others are down": `
 			cn cn cn -> cn
 			off cn! cn! -> cn`,
-		"older servers count as voters without the requirement": `deny old old ->`,
-	} {
+	"older servers count as voters without the requirement": `deny old old ->`,
+}
+
+func TestModeFollowsTheVoters(t *testing.T) {
+	for name, script := range scripts {
 		var s State
 		for line := range strings.Lines(strings.TrimSpace(script)) {
 			if stored, ok := strings.CutPrefix(line, "start with "); ok {
