@@ -58,12 +58,19 @@ type leaderCheck struct {
 	leading  bool          // it has sent a message that only leaders send
 	followed bool          // Raft has accepted it as the leader
 	verdict  verdict
-	held     []*raft.Message // its messages, while the verdict is undecided
+	held     []arrival // its messages, while the verdict is undecided
 
 	asked    raft.Position // the end of the range in the last request; zero once it is answered
 	required raft.Index    // see logTail.judge; as of the last request
 	done     raft.Index    // the logs have been compared up to here
 	nextAt   time.Duration // when the next request is due
+}
+
+// An arrival is a message and the time at which it reached this server. A message that has been
+// held proves the View to be current only as of that time.
+type arrival struct {
+	message *raft.Message
+	at      time.Duration
 }
 
 const (
@@ -78,8 +85,8 @@ func (s *Server) logTail() logTail {
 
 // receiveRaft passes a message to Raft, except for what a leader must not tell this
 // server until their logs have been compared.
-func (s *Server) receiveRaft(now time.Duration, m *raft.Message) {
-	c := &s.divergence.own
+func (s *Server) receiveRaft(now time.Duration, a arrival) {
+	c, m := &s.divergence.own, a.message
 	switch b := m.Body.(type) {
 	case raft.VoteRequest:
 		s.raft.Receive(now, *m)
@@ -96,7 +103,7 @@ func (s *Server) receiveRaft(now time.Duration, m *raft.Message) {
 		h, isHeartbeat := b.(raft.Heartbeat)
 		if !isHeartbeat || c.verdict == undecided && len(c.held) == 0 {
 			if c.verdict == undecided && len(c.held) < maxHeld {
-				c.held = append(c.held, m)
+				c.held = append(c.held, a)
 			}
 			return
 		}
@@ -105,7 +112,7 @@ func (s *Server) receiveRaft(now time.Duration, m *raft.Message) {
 	}
 	s.raft.Receive(now, *m)
 	if s.raft.Leader() == m.From {
-		s.freshness.observe(now, s.raft.Term(), m.Body)
+		s.freshness.observe(a.at, s.raft.Term(), m.Body)
 	}
 }
 
@@ -246,8 +253,8 @@ func (s *Server) acceptLeader(now time.Duration, v verdict, canCompare bool) {
 	if !canCompare {
 		d.state = difference{}
 	}
-	for _, m := range held {
-		s.receiveRaft(now, m)
+	for _, a := range held {
+		s.receiveRaft(now, a)
 	}
 }
 

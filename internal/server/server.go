@@ -219,7 +219,7 @@ func (s *Server) ReceivePeer(now time.Duration, from raft.NodeID, b PeerBody) {
 	switch {
 	case b.Raft != nil && !s.admitsMessage(now, b.Raft):
 	case b.Raft != nil:
-		s.receiveRaft(now, b.Raft)
+		s.receiveRaft(now, arrival{b.Raft, now})
 	case b.Forward != nil:
 		s.receiveForward(now, from, b.Forward)
 	case b.Reply != nil:
