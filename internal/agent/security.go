@@ -47,8 +47,8 @@ func (a *Agent) enforce(r security.Record) {
 			alternative = "it also serves again once the other running servers have ACLs disabled"
 		}
 		next.refusal = fmt.Errorf("this server serves no data because it has no ACLs, but its cluster checks tokens, "+
-			"according to %s. Give it the other servers' acl settings, and restart it with 'acl.enabled = true'; %s",
-			a.sourceOf(r, security.Tokens), alternative)
+			"according to %s. Give it the other servers' acl settings, and restart it with %s; %s",
+			a.sourceOf(r, security.Tokens), r.Mode.ACLAdvice(), alternative)
 	}
 	a.enforcer.current.Store(next)
 	a.trust.SetMode(r.Mode)

@@ -46,11 +46,7 @@ var remedies = []remedy{
 		n, _ := in.ownerOf(args[0])
 		in.whileStopped(n, func() { in.recoverAsSoleVoter(n) })
 	}},
-	{regexp.MustCompile(`restart it with '([\w.]+) = ([^']+)'`), func(in *incident, r refusal, args []string) {
-		var value any = args[1]
-		json.Unmarshal([]byte(args[1]), &value) // a bare word remains a string
-		in.whileStopped(r.agent, func() { r.agent.set(args[0], value) })
-	}},
+	{regexp.MustCompile(`restart it with '([\w.]+) = ([^']+)'(?: and '([\w.]+) = ([^']+)')?`), restartWithSettings},
 	{regexp.MustCompile(`run '(praetor force-leave [^']+)' on this server`), forceLeaveOnNewServer},
 	{regexp.MustCompile(`wipe (?:the|its) data directory`), func(in *incident, r refusal, _ []string) {
 		in.whileStopped(r.agent, r.agent.wipe)
@@ -208,4 +204,15 @@ func forceLeaveOnNewServer(in *incident, r refusal, args []string) {
 	for _, name := range memberName.FindAllString(args[0], -1) {
 		u.within(time.Minute, func() { u.send("PUT", "agent/force-leave/"+name, nil).wantOK() })
 	}
+}
+
+// restartWithSettings restarts the agent with the keys and values that alternate in args.
+func restartWithSettings(in *incident, r refusal, args []string) {
+	in.whileStopped(r.agent, func() {
+		for ; len(args) > 0 && args[0] != ""; args = args[2:] {
+			var value any = args[1]
+			json.Unmarshal([]byte(args[1]), &value) // a bare word remains a string
+			r.agent.set(args[0], value)
+		}
+	})
 }

@@ -148,9 +148,7 @@ func forgetACLSettings(in *incident) {
 	in.sleep(randomDuration(in.rng, 0, 15*time.Second))
 	expectTokensRequired()
 	in.restoreService(in.dc.nodes...)
-	if len(servers) <= len(in.dc.servers)/2 { // a quorum with acl.enabled alone chooses the default policy, allow
-		expectTokensRequired()
-	}
+	expectTokensRequired()
 	for _, n := range servers {
 		in.whileStopped(n, n.configure)
 	}

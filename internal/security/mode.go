@@ -101,6 +101,15 @@ func (s Settings) MustRefuse(mode Mode) bool {
 	return !s.Mode.Has(Tokens) && (mode.Has(Deny) || s.ACLUnset && mode.Has(Tokens))
 }
 
+// ACLAdvice returns the settings with which a server can enforce m. It includes the default
+// policy, because a quorum that enabled ACLs without it would open the cluster.
+func (m Mode) ACLAdvice() string {
+	if m.Has(Deny) {
+		return `'acl.enabled = true' and 'acl.default_policy = "deny"'`
+	}
+	return "'acl.enabled = true'"
+}
+
 // Admits reports whether a cluster should add a new server. It should not if that server would
 // have to refuse, or if the server's vote could make one of the voters refuse.
 func (r Record) Admits(newcomer Settings) bool {

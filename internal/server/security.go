@@ -103,7 +103,7 @@ func securityMismatch(cluster security.Record, m swim.Member) string {
 			"and restart it with 'acl.enabled = false'"
 	}
 	return "it has no ACLs, but the cluster checks tokens; give it the acl settings of the other servers, " +
-		"and restart it with 'acl.enabled = true'"
+		"and restart it with " + cluster.Mode.ACLAdvice()
 }
 
 // keptOutReason returns why a cluster in the gossip pool will not add this server, which is in
