@@ -65,7 +65,7 @@ func (a *Agent) enforce(r security.Record) {
 	case old != nil && !r.Mode.Has(old.Mode):
 		a.log.Warn("security: the cluster's mode has become weaker", "mode", r.Mode, "dropped", old.Mode&^r.Mode)
 	case missing != 0 && a.cfg.Server.Enabled || missing&(security.Deny|security.Key) != 0:
-		a.log.Warn("security: the cluster's mode has settings that this agent lacks, and it follows those that it can",
+		a.log.Warn("security: the cluster's mode has settings that this agent lacks; the agent enforces them where it can",
 			"mode", r.Mode, "missing", missing, "source", a.sourceOf(r, missing))
 	case old != nil:
 		a.log.Info("security: the cluster's mode has changed", "mode", r.Mode)

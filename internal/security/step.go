@@ -8,7 +8,7 @@ type Record struct {
 	Mode Mode
 	// Chosen is the part of Mode that the voters have decided on. The rest comes from a hint, such
 	// as release a62e9952's rule that one strict server is enough. Most voters have never had
-	// those requirements, so their settings are no request to drop them.
+	// those requirements, so their settings do not count as a request to drop them.
 	Chosen Mode
 	Voters []Voter // the last known settings; a voter is missing if they were never seen
 }

@@ -51,7 +51,7 @@ func (e *epochEvidence) latest() epochReport {
 	return later(later(e.voter, e.other), epochReport{epoch: e.remote})
 }
 
-// later returns the later of two reports. Of equals, it prefers the one from a server.
+// later returns the later of two reports. In a tie, it prefers the one from a server.
 func later(a, b epochReport) epochReport {
 	if b.epoch > a.epoch || b.epoch == a.epoch && b.server && !a.server {
 		return b
@@ -188,7 +188,8 @@ func (s *Server) missedRecoveryReason() string {
 	reason := fmt.Sprintf("the cluster was recovered without this server (epoch %v), according to %s. %s", s.knownEpoch(), source, drill)
 	switch {
 	case r.server && drill != "":
-		return reason + "To join the recovered cluster and discard this server's log, stop this server and " + s.wipeAdvice()
+		return reason + "Otherwise, this server may have writes that the recovered cluster lacks. To join that cluster, " +
+			"stop this server, copy its data directory to a safe place, and " + s.wipeAdvice()
 	case r.server:
 		return reason + fmt.Sprintf("Check that %s can reach this server's server port", r.source)
 	}
