@@ -26,6 +26,8 @@ func TestConformance(t *testing.T) {
 		"a stream keeps its order and ends with EOF": testStream,
 		"a half-closed connection still receives":    testHalfClose,
 		"writing to a closed peer fails":             testWriteToClosedPeer,
+		"a write blocks until the peer reads":        testFullBuffer,
+		"closing either end ends a blocked write":    testCloseWithFullBuffer,
 		"deadlines interrupt and can be reset":       testDeadlines,
 		"Close interrupts a blocked call":            testClose,
 		"a closed port refuses connections":          testRefused,
@@ -120,6 +122,48 @@ func testWriteToClosedPeer(t *testing.T, n network.Network) {
 		must(echo.Read([]byte{0}))
 	}
 	t.Error("writes to a closed peer never failed")
+}
+
+// fill writes to c until a write times out, and returns the number of bytes accepted.
+func fill(t *testing.T, c net.Conn) (total int) {
+	defer c.SetWriteDeadline(time.Time{})
+	for chunk := make([]byte, 1<<20+1); total < 1<<28; {
+		c.SetWriteDeadline(time.Now().Add(10 * time.Millisecond))
+		n, err := c.Write(chunk)
+		if total += n; err != nil {
+			wantError(t, "write", err, os.ErrDeadlineExceeded)
+			return total
+		}
+	}
+	t.Fatalf("wrote %d bytes that nobody reads", total)
+	return total
+}
+
+// moreThanBuffered exceeds what the socket buffers of a connection can hold.
+const moreThanBuffered = 64 << 20
+
+func testFullBuffer(t *testing.T, n network.Network) {
+	client, server := connect(t, n)
+	want := fill(t, client) + moreThanBuffered
+	go func() {
+		defer client.Close()
+		client.Write(make([]byte, moreThanBuffered))
+	}()
+	if got := must(io.Copy(io.Discard, server)); got != int64(want) {
+		t.Errorf("received %d bytes, want %d", got, want)
+	}
+}
+
+func testCloseWithFullBuffer(t *testing.T, n network.Network) {
+	data := make([]byte, moreThanBuffered)
+	for i := range 2 {
+		client, server := connect(t, n)
+		fill(t, client)
+		go []net.Conn{client, server}[i].Close()
+		if size, err := client.Write(data); err == nil || size == len(data) {
+			t.Errorf("Write() = %d, %v; want a partial write and an error", size, err)
+		}
+	}
 }
 
 func testDeadlines(t *testing.T, n network.Network) {

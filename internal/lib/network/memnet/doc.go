@@ -1,6 +1,6 @@
-// Package memnet implements an in-memory TCP and UDP network with delay, packet loss
-// and partitions. It blocks only on timers and condition variables, so it runs in
-// virtual time inside a testing/synctest bubble.
+// Package memnet implements an in-memory TCP and UDP network with delay, packet loss,
+// partitions and slow links. It blocks only on timers and condition variables, so it
+// runs in virtual time inside a testing/synctest bubble.
 //
 //	n := memnet.New(seed)
 //	a, b := n.Boot(addrA), n.Boot(addrB) // each is a network.Network
@@ -27,7 +27,15 @@
 // power goes silent; after it reboots, it resets any old connection that is still
 // sending to it.
 //
-// There is no flow control, congestion control or keepalive, and Write never blocks.
-// That is deliberate: net/http holds a mutex while it writes, and a goroutine that
-// waits for a mutex keeps virtual time from advancing.
+// A rule with a Bandwidth is a slow link. Connections take turns on it, one packet each,
+// so a large transfer delays only the data behind it on its own connection. There is no
+// congestion control or keepalive.
+//
+// Write blocks while the connection holds 10 MiB that the peer has not read, or the
+// Buffer of a rule. A goroutine that waits for a sync.Mutex keeps virtual time from
+// advancing, so do not give a small Buffer to a sender that holds a contended mutex
+// while it writes. The HTTP/2 client of net/http does; its servers do not. FromPort
+// selects only the server's direction:
+//
+//	n.AddRule(memnet.Rule{From: addrB, FromPort: 8300, Bandwidth: 50_000, Buffer: 64 << 10})
 package memnet

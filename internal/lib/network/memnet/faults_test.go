@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -140,5 +141,67 @@ func TestPoweredOffHostIsUnresponsiveUntilBoot(t *testing.T) {
 		wantRead(t, p.client, time.Second, "", os.ErrDeadlineExceeded)
 		p.Boot(addrB)
 		wantRead(t, p.client, time.Second, "", syscall.ECONNRESET)
+	})
+}
+
+// connectAgain opens a second connection from a to b.
+func (p hostPair) connectAgain() (client, server net.Conn) {
+	l, _ := p.b.Listen("tcp", "127.0.0.2:0")
+	client, _ = p.a.DialContext(context.Background(), "tcp", l.Addr().String())
+	server, _ = l.Accept()
+	return client, server
+}
+
+func TestConnectionsTakeTurnsOnSlowLink(t *testing.T) {
+	withHostPair(t, func(t *testing.T, p hostPair) {
+		p.AddRule(Rule{From: addrA, Bandwidth: 50_000})
+		other, otherServer := p.connectAgain()
+		large := strings.Repeat("0123456789", 25_000)
+		p.client.Write([]byte(large))
+		p.client.Close()
+		other.Write([]byte("small"))
+		wantRead(t, otherServer, 50*time.Millisecond, "small", os.ErrDeadlineExceeded)
+		other.Write([]byte(large))
+		first, _ := read(p.server, 9800*time.Millisecond)
+		rest, err := read(p.server, 200*time.Millisecond)
+		if rest == "" || first+rest != large || err != nil {
+			t.Errorf("read %d bytes in 9.85 s, and then %d, %v; want %d in 10 s", len(first), len(rest), err, len(large))
+		}
+		wantRead(t, otherServer, time.Second, large, os.ErrDeadlineExceeded)
+	})
+}
+
+func TestSmallBufferBlocksWritesInOneDirection(t *testing.T) {
+	withHostPair(t, func(t *testing.T, p hostPair) {
+		remove := p.AddRule(Rule{FromPort: 1, Buffer: 4})
+		p.client.Write([]byte("unlimited"))
+		p.server.SetWriteDeadline(time.Now().Add(time.Second))
+		if n, err := p.server.Write([]byte("abcdef")); n != 4 || !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("Write() = %d, %v; want 4 and a timeout", n, err)
+		}
+		p.server.SetWriteDeadline(time.Time{})
+		go p.server.Write([]byte("0123456789"))
+		synctest.Wait()
+		go p.server.Write([]byte("next"))
+		wantRead(t, p.client, time.Second, "abcd0123456789next", os.ErrDeadlineExceeded)
+		time.AfterFunc(time.Second, remove)
+		if _, err := p.server.Write([]byte("0123456789")); err != nil {
+			t.Errorf("Write() after the rule was removed: %v", err)
+		}
+	})
+}
+
+func TestCutLooksLikeEndOfStream(t *testing.T) {
+	withHostPair(t, func(t *testing.T, p hostPair) {
+		p.server.Write([]byte("before "))
+		p.AddRule(Rule{From: addrB, CutAfter: 5})
+		other, otherServer := p.connectAgain()
+		p.server.Write([]byte("abc"))
+		p.server.Write([]byte("defg"))
+		p.server.Write([]byte("hi"))
+		otherServer.Write([]byte("0123"))
+		wantRead(t, p.client, time.Second, "before abcde", nil)
+		wantRead(t, p.server, time.Second, "", syscall.ECONNRESET)
+		wantRead(t, other, time.Second, "0123", os.ErrDeadlineExceeded)
 	})
 }

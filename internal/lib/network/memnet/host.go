@@ -150,10 +150,11 @@ func (h *Host) bind(want netip.AddrPort, inUse func(port uint16) bool) (netip.Ad
 
 // socket holds the state shared by listeners, connections and UDP sockets.
 type socket struct {
-	host   *Host
-	local  netip.AddrPort
-	ready  sync.Cond // signaled whenever a blocked call may be able to return
-	closed bool
+	host    *Host
+	local   netip.AddrPort
+	ready   sync.Cond // signaled whenever a blocked call may be able to return
+	closed  bool
+	writers int // calls of Write in progress
 
 	readDeadline, writeDeadline time.Time
 }
@@ -162,18 +163,18 @@ func (s *socket) init(h *Host, local netip.AddrPort) {
 	s.host, s.local, s.ready.L = h, local, &h.net.mu
 }
 
-// wait blocks until readable returns true, the socket is closed or the read deadline
-// has passed. The caller holds the mutex.
-func (s *socket) wait(readable func() bool) error {
+// wait blocks until done returns true, the socket is closed or the deadline, which may
+// change meanwhile, has passed. The caller holds the mutex.
+func (s *socket) wait(deadline *time.Time, done func() bool) error {
 	for {
-		if err := s.checkUsable(s.readDeadline); err != nil || readable() {
+		if err := s.checkUsable(*deadline); err != nil || done() {
 			return err
 		}
-		if s.readDeadline.IsZero() {
+		if deadline.IsZero() {
 			s.ready.Wait()
 			continue
 		}
-		timer := s.host.net.after(time.Until(s.readDeadline), s.ready.Broadcast)
+		timer := s.host.net.after(time.Until(*deadline), s.ready.Broadcast)
 		s.ready.Wait()
 		timer.Stop()
 	}
@@ -222,5 +223,13 @@ func (s *socket) SetWriteDeadline(t time.Time) error {
 	s.ready.L.Lock()
 	defer s.ready.L.Unlock()
 	s.writeDeadline = t
+	s.wakeWriter()
 	return nil
+}
+
+// wakeWriter makes a blocked Write check again whether it can continue.
+func (s *socket) wakeWriter() {
+	if s.writers > 0 {
+		s.ready.Broadcast()
+	}
 }

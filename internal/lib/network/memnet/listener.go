@@ -40,7 +40,7 @@ func (h *Host) Listen(network, address string) (net.Listener, error) {
 func (l *listener) Accept() (net.Conn, error) {
 	l.ready.L.Lock()
 	defer l.ready.L.Unlock()
-	if err := l.wait(func() bool { return len(l.backlog) > 0 }); err != nil {
+	if err := l.wait(&l.readDeadline, func() bool { return len(l.backlog) > 0 }); err != nil {
 		return nil, &net.OpError{Op: "accept", Net: "tcp", Addr: l.Addr(), Err: err}
 	}
 	c := l.backlog[0]
@@ -93,8 +93,8 @@ func (h *Host) handshake(ctx context.Context, to netip.AddrPort) (*conn, error) 
 	if err != nil {
 		return nil, err
 	}
-	synDelay, synLost := n.transmit(h.addr, to)
-	ackDelay, ackLost := n.transmit(to.Addr(), local)
+	synDelay, synLost := n.transmit(local, to)
+	ackDelay, ackLost := n.transmit(to, local)
 	n.mu.Unlock()
 	err = sleep(ctx, synDelay+ackDelay)
 	n.mu.Lock()

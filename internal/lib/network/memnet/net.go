@@ -21,14 +21,29 @@ type Net struct {
 	lastPort  uint16 // the last ephemeral port that was assigned
 }
 
-// A Rule delays or drops the packets that match it. The effects of several rules add up.
+// A Rule impairs the packets that match it. The effects of several rules add up.
 type Rule struct {
 	From, To netip.Addr // the zero Addr matches every host
 	Port     uint16     // the destination port; 0 matches every port
+	FromPort uint16     // the source port; 0 matches every port
 
 	Delay  time.Duration // added to every packet
 	Jitter time.Duration // maximum additional random delay
 	Loss   float64       // the probability that a packet is dropped; 1 is a partition
+
+	// Bandwidth, if positive, makes the rule a link that carries this many bytes per
+	// second. All packets that match the rule share it.
+	Bandwidth int
+	// Buffer, if positive, is how many bytes a TCP connection holds that were written but
+	// not read yet. Write blocks while it is full.
+	Buffer int
+	// CutAfter, if positive, breaks each TCP connection once it has sent this many bytes
+	// under the rule. The receiver reads them and then io.EOF, as if the sender had
+	// finished. The sender's end is reset.
+	CutAfter int
+
+	busyUntil time.Time     // when the link has transmitted all queued packets
+	sent      map[*conn]int // bytes that count toward CutAfter
 }
 
 // The delay of a packet that no rule matches.
@@ -49,11 +64,17 @@ func New(seed uint64) *Net {
 func (n *Net) AddRule(r Rule) (remove func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	r.sent = map[*conn]int{}
 	n.rules = append(n.rules, &r)
 	return func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		n.rules = slices.DeleteFunc(n.rules, func(other *Rule) bool { return other == &r })
+		for _, h := range n.hosts {
+			for _, c := range h.conns {
+				c.wakeWriter() // its buffer may have grown
+			}
+		}
 	}
 }
 
@@ -66,12 +87,11 @@ func (n *Net) SetName(name string, addrs ...netip.Addr) {
 
 // transmit decides how long a packet is delayed and whether it is lost. The caller
 // holds n.mu.
-func (n *Net) transmit(from netip.Addr, to netip.AddrPort) (delay time.Duration, lost bool) {
-	rng := n.pathRand(from, to.Addr())
+func (n *Net) transmit(from, to netip.AddrPort) (delay time.Duration, lost bool) {
+	rng := n.pathRand(from.Addr(), to.Addr())
 	delay, jitter := baseDelay, baseJitter
 	for _, r := range n.rules {
-		// Rules do not apply to packets that a host sends to itself.
-		if from != to.Addr() && r.matches(from, to) {
+		if r.matches(from, to) {
 			delay, jitter = delay+r.Delay, jitter+r.Jitter
 			lost = lost || r.Loss > 0 && rng.Float64() < r.Loss
 		}
@@ -79,8 +99,26 @@ func (n *Net) transmit(from netip.Addr, to netip.AddrPort) (delay time.Duration,
 	return delay + time.Duration(rng.Int64N(int64(jitter))), lost
 }
 
-func (r *Rule) matches(from netip.Addr, to netip.AddrPort) bool {
-	return (!r.From.IsValid() || r.From == from) && (!r.To.IsValid() || r.To == to.Addr()) && (r.Port == 0 || r.Port == to.Port())
+// matches reports whether r applies to a packet. No rule applies to packets that a host
+// sends to itself.
+func (r *Rule) matches(from, to netip.AddrPort) bool {
+	return matchesEnd(r.From, r.FromPort, from) && matchesEnd(r.To, r.Port, to) && from.Addr() != to.Addr()
+}
+
+func matchesEnd(addr netip.Addr, port uint16, end netip.AddrPort) bool {
+	return (!addr.IsValid() || addr == end.Addr()) && (port == 0 || port == end.Port())
+}
+
+// enqueue adds a packet to the queue of every link on its path, and returns how long it
+// takes to pass them all. The caller holds n.mu.
+func (n *Net) enqueue(from, to netip.AddrPort, size int) (wait time.Duration) {
+	for _, r := range n.rules {
+		if r.Bandwidth > 0 && r.matches(from, to) {
+			own := max(0, time.Until(r.busyUntil)) + time.Duration(size)*time.Second/time.Duration(r.Bandwidth)
+			r.busyUntil, wait = time.Now().Add(own), max(wait, own)
+		}
+	}
+	return wait
 }
 
 // pathRand returns the random generator for packets from one host to another. Each path

@@ -28,6 +28,11 @@ type conn struct {
 	received bytes.Buffer // arrived, but not read yet
 	eof      bool         // the peer's FIN has arrived
 
+	writing   bool      // keeps concurrent writes from interleaving
+	unsent    []segment // waiting for their turn on a slow link
+	onLink    bool      // a packet is in a link's queue, and a timer is pending for the next one
+	inTransit int       // bytes in unsent and unacked
+
 	unacked     []segment // in order; a timer is pending for the first one
 	retransmits int       // retransmissions of unacked[0]
 	finSent     bool
@@ -37,6 +42,7 @@ type conn struct {
 type segment struct {
 	data      []byte
 	fin       bool
+	cut       bool // the connection breaks after this segment
 	arrival   time.Time
 	lost      bool // this transmission is dropped
 	delivered bool // an earlier transmission arrived, but its acknowledgment was dropped
@@ -53,10 +59,11 @@ func newConn(h *Host, local netip.AddrPort) *conn {
 func (c *conn) Read(b []byte) (int, error) {
 	c.ready.L.Lock()
 	defer c.ready.L.Unlock()
-	err := c.wait(func() bool { return len(b) == 0 || c.received.Len() > 0 || c.eof || c.err != 0 })
+	err := c.wait(&c.readDeadline, func() bool { return len(b) == 0 || c.received.Len() > 0 || c.eof || c.err != 0 })
 	switch {
 	case err != nil:
 	case len(b) == 0 || c.received.Len() > 0:
+		c.peer.wakeWriter()
 		return c.received.Read(b)
 	case c.eof:
 		return 0, io.EOF
@@ -66,30 +73,13 @@ func (c *conn) Read(b []byte) (int, error) {
 	return 0, c.opError("read", err)
 }
 
-// Write implements net.Conn. It never blocks.
-func (c *conn) Write(b []byte) (int, error) {
-	c.ready.L.Lock()
-	defer c.ready.L.Unlock()
-	err := c.checkUsable(c.writeDeadline)
-	if err == nil && (c.err != 0 || c.finSent) {
-		err = os.NewSyscallError("write", syscall.EPIPE)
-	}
-	if err != nil {
-		return 0, c.opError("write", err)
-	}
-	if len(b) > 0 {
-		c.send(segment{data: slices.Clone(b)})
-	}
-	return len(b), nil
-}
-
 func (c *conn) opError(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
 }
 
-// send queues a segment behind any unacknowledged ones.
-func (c *conn) send(s segment) {
-	c.schedule(&s, 0)
+// send transmits a segment after wait, behind any unacknowledged ones.
+func (c *conn) send(s segment, wait time.Duration) {
+	c.schedule(&s, wait)
 	if c.unacked = append(c.unacked, s); len(c.unacked) == 1 {
 		c.host.net.after(time.Until(s.arrival), c.advance)
 	}
@@ -98,7 +88,7 @@ func (c *conn) send(s segment) {
 // schedule plans a transmission of s that starts after wait. It decides when the
 // segment arrives and whether it is lost.
 func (c *conn) schedule(s *segment, wait time.Duration) {
-	delay, lost := c.host.net.transmit(c.local.Addr(), c.peer.local)
+	delay, lost := c.host.net.transmit(c.local, c.peer.local)
 	s.arrival, s.lost = time.Now().Add(wait+delay), lost
 }
 
@@ -111,7 +101,7 @@ func (c *conn) advance() {
 			return
 		}
 		if c.retransmits > 0 { // use the current rules, not those from when the timer was set
-			_, s.lost = c.host.net.transmit(c.local.Addr(), c.peer.local)
+			_, s.lost = c.host.net.transmit(c.local, c.peer.local)
 		}
 		switch acked := c.deliver(s); {
 		case c.err != 0:
@@ -130,6 +120,8 @@ func (c *conn) advance() {
 // acknowledgment tells the sender which later segments are missing, and the sender
 // resends them without waiting for a timeout.
 func (c *conn) acknowledge() {
+	c.inTransit -= len(c.unacked[0].data)
+	c.wakeWriter()
 	c.unacked = slices.Delete(c.unacked, 0, 1)
 	for i := range c.unacked {
 		if c.retransmits > 0 && c.unacked[i].lost {
@@ -146,26 +138,30 @@ func (c *conn) deliver(s *segment) (acked bool) {
 	if s.lost || n.hosts[p.local.Addr()] == nil {
 		return false
 	}
-	_, lost := n.transmit(p.local.Addr(), c.local)
+	_, lost := n.transmit(p.local, c.local)
 	switch {
 	// The peer no longer has the connection if its end has failed, or if it has closed
 	// and has nothing left to send. A closed peer still acknowledges a FIN.
-	case p.err != 0 || p.closed && !s.fin && len(p.unacked) == 0:
+	case p.err != 0 || p.closed && !s.fin && len(p.unacked)+len(p.unsent) == 0:
 		if !lost {
 			c.fail(syscall.ECONNRESET)
 		}
 		return false
 	case !s.delivered && !p.closed:
 		p.received.Write(s.data)
-		p.eof, s.delivered = s.fin, true
+		p.eof, s.delivered = s.fin || s.cut, true
 		p.ready.Broadcast()
+	}
+	if s.cut {
+		c.fail(syscall.ECONNRESET)
 	}
 	return !lost
 }
 
 // fail aborts this end of the connection without notifying the peer.
 func (c *conn) fail(err syscall.Errno) {
-	c.err, c.unacked = err, nil
+	c.err, c.unsent, c.unacked = err, nil, nil
+	c.peer.wakeWriter()
 	c.ready.Broadcast()
 }
 
@@ -183,7 +179,8 @@ func (c *conn) CloseWrite() error { return c.closeWith(c.sendFIN) }
 func (c *conn) sendFIN() {
 	if !c.finSent && c.err == 0 {
 		c.finSent = true
-		c.send(segment{fin: true})
+		c.queue(segment{fin: true})
+		c.wakeWriter()
 	}
 }
 
@@ -193,6 +190,7 @@ func (c *conn) Close() error { return c.closeWith(c.close) }
 func (c *conn) close() {
 	c.sendFIN()
 	c.closed = true
+	c.peer.wakeWriter()
 	c.host.conns = slices.DeleteFunc(c.host.conns, func(other *conn) bool { return other == c })
 	c.ready.Broadcast()
 }
