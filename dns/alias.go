@@ -58,15 +58,16 @@ func toFQDN(addr string) (string, bool) {
 // resolved, in which case the client gets only the alias and can resolve it itself.
 func (l *lookup) followAlias(ctx context.Context, name string) []record {
 	next := *l
-	next.sorted = false
-	next.owner, next.aliasChain = name, append(slices.Clone(l.aliasChain), dns.CanonicalName(l.owner))
-	if len(next.aliasChain) > maxAliasChain || slices.Contains(next.aliasChain, dns.CanonicalName(name)) {
+	next.aliasChain = append(slices.Clone(l.aliasChain), l.name)
+	next.setQuestion(name, l.qtype)
+	defer func() { l.recursorQueries = next.recursorQueries }()
+	if len(next.aliasChain) > maxAliasChain || slices.Contains(next.aliasChain, next.name) {
 		return nil
 	}
 	if next.qtype != dns.TypeAAAA {
 		next.qtype = dns.TypeA
 	}
-	if next.zone = l.h.zoneOf(dns.CanonicalName(name)); next.zone == "" {
+	if next.zone == "" {
 		return next.queryRecursors(ctx)
 	}
 	found, err := next.localRecords(ctx)
@@ -81,10 +82,10 @@ func (l *lookup) followAlias(ctx context.Context, name string) []record {
 // the reply is truncated, it retries over TCP (RFC 2181, section 9), because the client
 // must get all addresses.
 func (l *lookup) queryRecursors(ctx context.Context) []record {
-	if *l.recursorQueries >= maxRecursorQueries {
+	if l.recursorQueries >= maxRecursorQueries {
 		return nil
 	}
-	*l.recursorQueries++
+	l.recursorQueries++
 	q := new(dns.Msg).SetQuestion(dns.Fqdn(l.owner), l.qtype).SetEdns0(uint16(udpReceiveSize), false)
 	q.Id = uint16(l.rng.Uint32())
 	r := l.h.exchange(ctx, l.rng, q, l.transport)

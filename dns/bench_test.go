@@ -3,7 +3,9 @@ package dns
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
+	"net"
 	"testing"
 
 	"github.com/miekg/dns"
@@ -94,5 +96,50 @@ func benchmarkReply(b *testing.B, reply func() *dns.Msg) {
 		if _, err := reply().PackBuffer(buf); err != nil {
 			b.Fatal(err)
 		}
+	}
+}
+
+// A repeatingConn delivers one query again and again, each time after the reply to the
+// previous one.
+type repeatingConn struct {
+	net.PacketConn
+	query   []byte
+	from    net.Addr
+	next    func() bool
+	replied chan struct{}
+}
+
+func (c *repeatingConn) ReadFrom(p []byte) (int, net.Addr, error) {
+	if <-c.replied; !c.next() {
+		return 0, nil, net.ErrClosed
+	}
+	return copy(p, c.query), c.from, nil
+}
+
+func (c *repeatingConn) WriteTo(p []byte, _ net.Addr) (int, error) {
+	c.replied <- struct{}{}
+	return len(p), nil
+}
+
+// BenchmarkDatagram measures all that a Server does for a query about five instances,
+// except for the system calls.
+func BenchmarkDatagram(b *testing.B) {
+	src := &fixedSource{instances: sampleSource().dcs["dc1"].instances[:5]}
+	cfg := DefaultConfig()
+	cfg.Instances.NodeMetaTXT = false
+	for _, qtype := range []uint16{dns.TypeA, dns.TypeSRV} {
+		b.Run(dns.TypeToString[qtype], func(b *testing.B) {
+			s, err := NewServer(cfg, src, DefaultLimits(), rand.New(rand.NewPCG(1, 1)), slog.New(slog.DiscardHandler))
+			if err != nil {
+				b.Fatal(err)
+			}
+			conn := &repeatingConn{from: &net.UDPAddr{}, next: b.Loop, replied: make(chan struct{}, 1)}
+			if conn.query, err = newQuery("web.service.consul.", qtype).SetEdns0(1232, false).Pack(); err != nil {
+				b.Fatal(err)
+			}
+			conn.replied <- struct{}{}
+			b.ReportAllocs()
+			_ = (&udpReader{s: s}).serve(conn)
+		})
 	}
 }

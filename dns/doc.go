@@ -34,7 +34,7 @@
 // number generator. It has no sockets, clock or state, so the same code runs in tests,
 // in the simulator and in an agent. A [Server] adds UDP, TCP and the [Limits].
 //
-//	query ── checkQuery ── parseName ── Source ── healthyInstances ── shuffled ── fillReply ── reply
+//	query ── checkQuery ── parseName ── Source ── healthyInstances ── picker ──── fillReply ── reply
 //	         NOTIMP        target       catalog   drops unhealthy     order       size
 //	         FORMERR                              instances                       TC bit
 //	         REFUSED

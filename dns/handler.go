@@ -29,8 +29,9 @@ var (
 // A Handler answers DNS queries from a Source. It keeps no state between queries and is
 // safe for concurrent use.
 type Handler struct {
-	cfg Config
-	src Source
+	cfg     Config
+	src     Source
+	sampler Sampler // src, or an adapter if src cannot sample
 }
 
 // NewHandler returns a Handler that answers from src. It returns an error if cfg is
@@ -40,7 +41,7 @@ func NewHandler(cfg Config, src Source) (*Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Handler{cfg: cfg, src: src}, nil
+	return &Handler{cfg: cfg, src: src, sampler: samplerOf(src)}, nil
 }
 
 // Reply returns the reply to q, within the size that q and the transport allow. It
@@ -60,9 +61,15 @@ func (h *Handler) ReplyTo(ctx context.Context, rng *rand.Rand, q *dns.Msg, trans
 	if rcode := checkQuery(q); rcode != dns.RcodeSuccess {
 		return h.emptyReply(q, rcode)
 	}
-	l := h.newLookup(rng, q, transport)
-	l.client = clientOf(q, from)
-	found, err := l.route(ctx)
+	l := &lookup{h: h, rng: rng, transport: transport, limits: h.limitsFor(q, transport), client: clientOf(q, from)}
+	l.setQuestion(q.Question[0].Name, q.Question[0].Qtype)
+	var found []record
+	var err error
+	if l.zone != "" {
+		found, err = l.localRecords(ctx)
+	} else {
+		found, err = l.reverseRecords(ctx)
+	}
 	switch {
 	case errors.Is(err, errNotAuthoritative) && len(h.cfg.Recursion.Servers) > 0:
 		return h.recurse(ctx, rng, q, transport)
@@ -123,20 +130,4 @@ func (h *Handler) emptyReply(q *dns.Msg, rcode int) *dns.Msg {
 		r.SetEdns0(udpReceiveSize, opt.Do())
 	}
 	return r
-}
-
-// route dispatches the query to the local zones or to reverse lookup. It returns
-// errNotAuthoritative if neither applies.
-func (l *lookup) route(ctx context.Context) ([]record, error) {
-	if l.zone != "" {
-		return l.localRecords(ctx)
-	}
-	name := dns.CanonicalName(l.owner)
-	if ip, ok := parseReverse(name); ok {
-		return l.reverseRecords(ctx, ip)
-	}
-	if isPartialReverseName(name) && len(l.h.cfg.Recursion.Servers) == 0 {
-		return l.partialReverseRecords(), nil
-	}
-	return nil, errNotAuthoritative
 }

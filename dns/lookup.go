@@ -3,7 +3,6 @@ package dns
 import (
 	"cmp"
 	"context"
-	"iter"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -24,29 +23,22 @@ type lookup struct {
 	transport       Transport
 	limits          replyLimits
 	owner           string // the queried name, as the client spelled it
+	name            string // owner in canonical form
 	qtype           uint16
 	zone            string   // zone of owner and of the names in the answer
 	apexName        string   // owner of the SOA record; "" means zone
 	aliasChain      []string // canonical names of the aliases followed so far
-	recursorQueries *int     // number of queries sent to recursors so far
+	recursorQueries int      // number of queries sent to recursors so far
 
 	client         netip.Addr // the zero Addr if unknown
 	clientSpecific bool       // whether the answer may depend on client
-	sorted         bool       // whether the instances are already in their final order
 	useWAN         bool       // whether to return WAN addresses
 }
 
-func (h *Handler) newLookup(rng *rand.Rand, q *dns.Msg, transport Transport) *lookup {
-	return &lookup{
-		h:               h,
-		rng:             rng,
-		transport:       transport,
-		limits:          h.limitsFor(q, transport),
-		owner:           q.Question[0].Name,
-		qtype:           q.Question[0].Qtype,
-		zone:            h.zoneOf(dns.CanonicalName(q.Question[0].Name)),
-		recursorQueries: new(int),
-	}
+// setQuestion sets the name and type to look up.
+func (l *lookup) setQuestion(owner string, qtype uint16) {
+	l.owner, l.name, l.qtype = owner, dns.CanonicalName(owner), qtype
+	l.zone = l.h.zoneOf(l.name)
 }
 
 // recordsNeeded returns how many records to collect: one more than can be sent, so that
@@ -55,12 +47,8 @@ func (l *lookup) recordsNeeded() int { return l.limits.answers + 1 }
 
 // localRecords returns the records for a name in a local zone.
 func (l *lookup) localRecords(ctx context.Context) ([]record, error) {
-	labels := dns.SplitDomainName(dns.CanonicalName(l.owner))
-	t := parseName(labels[:len(labels)-dns.CountLabel(l.zone)])
-	dc := t.dc
-	if dc == "" {
-		dc = l.h.cfg.Datacenter
-	}
+	t := parseName(appendLabels(make([]string, 0, 8), strings.TrimSuffix(l.name, l.zone)))
+	dc := cmp.Or(t.dc, l.h.cfg.Datacenter)
 	l.setDatacenter(dc)
 	switch t.kind {
 	case kindApex:
@@ -74,7 +62,7 @@ func (l *lookup) localRecords(ctx context.Context) ([]record, error) {
 	case kindService:
 		return l.serviceRecords(ctx, dc, t)
 	case kindHexAddr:
-		return l.ipRecords(t.ip, ttlSeconds(l.h.cfg.TTL.Node)), nil
+		return l.appendIP(nil, t.ip, ttlSeconds(l.h.cfg.TTL.Node)), nil
 	case kindQuery:
 		l.clientSpecific = true
 		return l.preparedQueryRecords(ctx, dc, t.name)
@@ -126,7 +114,8 @@ func (l *lookup) nameServers(ctx context.Context) ([]record, error) {
 		return nil, err
 	}
 	var found []record
-	for inst := range l.shuffled(l.healthyInstances(instances, "")) {
+	servers := picker{batch: batch{instances: l.healthyInstances(instances, "")}}
+	for inst := servers.next(l); inst != nil; inst = servers.next(l) {
 		ips := ipsOf(l.nodeAddresses(inst.Node))
 		first := cmp.Or(ips[0], ips[1])
 		if !first.IsValid() || len(found) == maxNameServers {
@@ -172,7 +161,7 @@ func (l *lookup) nodeRecords(ctx context.Context, dc, name string) ([]record, er
 	addrs := l.nodeAddresses(n)
 	for _, ip := range addrs.IPs {
 		if ip.IsValid() {
-			found = append(found, l.ipRecords(ip.Addr(), ttl)...)
+			found = l.appendIP(found, ip.Addr(), ttl)
 		}
 	}
 	if !addrs.HasIP() {
@@ -200,8 +189,16 @@ func (l *lookup) metaFunc(owner string, n *catalog.Node, ttl uint32) func() []dn
 
 // reverseRecords returns PTR records for the nodes that have the address (RFC 1035,
 // section 3.5), or for the services if no node has it. The Source indexes addresses,
-// whereas Consul scanned all nodes (Consul issue 10577).
-func (l *lookup) reverseRecords(ctx context.Context, ip netip.Addr) ([]record, error) {
+// whereas Consul scanned all nodes (Consul issue 10577). It returns errNotAuthoritative
+// for a name that is not a reverse name, or that a recursor may know.
+func (l *lookup) reverseRecords(ctx context.Context) ([]record, error) {
+	ip, ok := parseReverse(l.name)
+	if isPartialReverseName(l.name) && len(l.h.cfg.Recursion.Servers) == 0 {
+		return l.partialReverseRecords(), nil
+	}
+	if !ok {
+		return nil, errNotAuthoritative
+	}
 	l.zone = l.h.cfg.Domain
 	// The SOA record of a negative answer is owned by the parent of the queried name.
 	parent, _ := dns.NextLabel(l.owner, 0)
@@ -257,21 +254,4 @@ func ptrTargets(h Holders, dc, zone string, ip netip.Addr) (names []string) {
 		}
 	}
 	return names
-}
-
-// shuffled yields the instances in random order, unless they are already sorted. It
-// shuffles only as far as the caller iterates (a forward Fisher-Yates shuffle), because
-// an answer over UDP may need only four of a thousand instances.
-func (l *lookup) shuffled(instances []*catalog.Instance) iter.Seq[*catalog.Instance] {
-	return func(yield func(*catalog.Instance) bool) {
-		for i := range instances {
-			if !l.sorted {
-				j := i + l.rng.IntN(len(instances)-i)
-				instances[i], instances[j] = instances[j], instances[i]
-			}
-			if !yield(instances[i]) {
-				return
-			}
-		}
-	}
 }

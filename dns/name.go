@@ -208,13 +208,21 @@ func isPartialReverseName(name string) bool {
 // zoneOf returns the local zone that contains the canonical name, or "" if none does.
 // If one zone is nested in the other, the longer one wins.
 func (h *Handler) zoneOf(name string) string {
-	found := ""
-	for _, zone := range []string{h.cfg.Domain, h.cfg.AltDomain} {
-		if zone != "" && len(zone) > len(found) && dns.IsSubDomain(zone, name) {
-			found = zone
+	for i, end := 0, false; !end; i, end = dns.NextLabel(name, i) {
+		if suffix := name[i:]; suffix == h.cfg.Domain || suffix == h.cfg.AltDomain {
+			return suffix
 		}
 	}
-	return found
+	return ""
+}
+
+// appendLabels appends the labels of name, each of which is followed by a dot.
+func appendLabels(labels []string, name string) []string {
+	for name != "" {
+		next, _ := dns.NextLabel(name, 0)
+		labels, name = append(labels, name[:next-1]), name[next:]
+	}
+	return labels
 }
 
 // isLocal reports whether q is for a name in a local zone.

@@ -52,8 +52,8 @@ func (l *lookup) preparedQueryRecords(ctx context.Context, dc, name string) ([]r
 	}
 	foundIn := cmp.Or(result.Execution.Datacenter, dc)
 	l.setDatacenter(foundIn)
-	l.sorted = result.Execution.Sorted
-	return l.instanceRecords(ctx, foundIn, l.drawn(batchOf(&result.Execution), draw), ttlSeconds(ttl)), nil
+	healthy := picker{batch: batchOf(&result.Execution), sorted: result.Execution.Sorted, draw: draw, limit: l.sampleSize()}
+	return l.instanceRecords(ctx, foundIn, healthy, ttlSeconds(ttl)), nil
 }
 
 func batchOf(e *catalog.Execution) batch {

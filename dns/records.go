@@ -34,19 +34,25 @@ func (h *Handler) soa(owner, zone string) dns.RR {
 
 // ipRRs returns the A or AAAA record for the address.
 func ipRRs(owner string, ip netip.Addr, ttl uint32) []dns.RR {
-	if ip = ip.Unmap(); ip.Is4() {
-		return []dns.RR{&dns.A{Hdr: header(owner, dns.TypeA, ttl), A: ip.AsSlice()}}
+	if ip = ip.Unmap(); !ip.Is4() {
+		return []dns.RR{&dns.AAAA{Hdr: header(owner, dns.TypeAAAA, ttl), AAAA: ip.AsSlice()}}
 	}
-	return []dns.RR{&dns.AAAA{Hdr: header(owner, dns.TypeAAAA, ttl), AAAA: ip.AsSlice()}}
+	// Most replies consist of these records, so allocate the three parts together.
+	r := &struct {
+		ip  [4]byte
+		a   dns.A
+		rrs [1]dns.RR
+	}{ip: ip.As4()}
+	r.a, r.rrs[0] = dns.A{Hdr: header(owner, dns.TypeA, ttl), A: r.ip[:]}, &r.a
+	return r.rrs[:]
 }
 
-// ipRecords returns the record for ip if the query type matches its address family.
-func (l *lookup) ipRecords(addr netip.Addr, ttl uint32) []record {
-	rrs := ipRRs(l.owner, addr, ttl)
-	if l.qtype != dns.TypeANY && l.qtype != rrs[0].Header().Rrtype {
-		return nil
+// appendIP appends the record for ip if the query type matches its address family.
+func (l *lookup) appendIP(found []record, ip netip.Addr, ttl uint32) []record {
+	if is4 := ip.Unmap().Is4(); l.qtype == dns.TypeANY || is4 && l.qtype == dns.TypeA || !is4 && l.qtype == dns.TypeAAAA {
+		found = append(found, record{answer: ipRRs(l.owner, ip, ttl)})
 	}
-	return []record{{answer: rrs}}
+	return found
 }
 
 // Limits on the node metadata in one answer. Entries that exceed them are omitted.

@@ -2,7 +2,6 @@ package dns
 
 import (
 	"context"
-	"iter"
 	"math/rand/v2"
 	"slices"
 
@@ -24,10 +23,21 @@ type Sampler interface {
 // SampleFrom calls src.Sample if src is a [Sampler], and otherwise returns the whole
 // service.
 func SampleFrom(ctx context.Context, src Source, rng *rand.Rand, dc, name string, f catalog.Filter, limit int) (catalog.Sample, error) {
+	return samplerOf(src).Sample(ctx, rng, dc, name, f, limit)
+}
+
+func samplerOf(src Source) Sampler {
 	if s, ok := src.(Sampler); ok {
-		return s.Sample(ctx, rng, dc, name, f, limit)
+		return s
 	}
-	all, err := src.Service(ctx, dc, name)
+	return wholeService{src}
+}
+
+// wholeService is the Sampler for a Source that cannot sample.
+type wholeService struct{ Source }
+
+func (s wholeService) Sample(ctx context.Context, _ *rand.Rand, dc, name string, _ catalog.Filter, _ int) (catalog.Sample, error) {
+	all, err := s.Service(ctx, dc, name)
 	return catalog.Sample{Instances: all}, err
 }
 
@@ -75,7 +85,7 @@ func (l *lookup) serviceDraws(ctx context.Context, dc, name, tag string) drawFun
 	return func(limit int, ipv6 bool) (_ batch, err error) {
 		f := f
 		if f.IPv6 = ipv6; fetched.Partial {
-			if fetched, err = SampleFrom(ctx, l.h.src, l.rng, dc, name, f, limit); err != nil {
+			if fetched, err = l.h.sampler.Sample(ctx, l.rng, dc, name, f, limit); err != nil {
 				return batch{}, err
 			}
 		}
@@ -87,35 +97,48 @@ func (l *lookup) serviceDraws(ctx context.Context, dc, name, tag string) drawFun
 	}
 }
 
-// drawn yields the instances of the first batch and then, as long as the caller continues
-// and instances remain, those of ever larger batches. Batches are independent, so an
-// instance may repeat. If a later draw fails, the sequence ends early: a shorter answer
-// is more useful than none.
-func (l *lookup) drawn(first batch, draw drawFunc) iter.Seq[*catalog.Instance] {
-	return func(yield func(*catalog.Instance) bool) {
-		b, ipv6 := first, false
-		for limit := l.sampleSize(); ; {
-			for inst := range l.shuffled(b.instances) {
-				if !yield(inst) {
-					return
-				}
-			}
-			if !b.partial || len(b.instances) < limit { // a short batch means that the Source has no more to give
-				return
-			}
-			// Resolvers ask for AAAA records even if a service has only IPv4 addresses.
-			// Once one IP address rules out an alias, only IPv6 instances matter.
-			if !ipv6 && l.qtype == dns.TypeAAAA && slices.ContainsFunc(b.instances, l.hasIP) {
-				ipv6 = true
-			} else {
-				limit *= sampleGrowth
-			}
-			var err error
-			if b, err = draw(limit, ipv6); err != nil {
-				return
-			}
+// A picker returns the instances of a batch in random order and then, as long as
+// instances remain, those of ever larger batches. Batches are independent, so an instance
+// may repeat.
+type picker struct {
+	batch
+	picked int  // number of instances of the batch that were returned
+	sorted bool // whether batches are already in their final order
+
+	draw  drawFunc // needed only if the batch is partial
+	limit int      // the arguments with which the batch was drawn
+	ipv6  bool
+}
+
+// next returns the next instance, or nil if there is none. A failed draw also ends the
+// sequence, because a shorter answer is more useful than none.
+func (p *picker) next(l *lookup) *catalog.Instance {
+	for p.picked == len(p.instances) {
+		if !p.partial || len(p.instances) < p.limit { // a short batch means that the Source has no more to give
+			return nil
 		}
+		// Resolvers ask for AAAA records even if a service has only IPv4 addresses.
+		// Once one IP address rules out an alias, only IPv6 instances matter.
+		if !p.ipv6 && l.qtype == dns.TypeAAAA && slices.ContainsFunc(p.instances, l.hasIP) {
+			p.ipv6 = true
+		} else {
+			p.limit *= sampleGrowth
+		}
+		b, err := p.draw(p.limit, p.ipv6)
+		if err != nil {
+			return nil
+		}
+		p.batch, p.picked = b, 0
 	}
+	// Shuffle only as far as the caller reads (a forward Fisher-Yates shuffle), because an
+	// answer over UDP may need only four of a thousand instances.
+	rest := p.instances[p.picked:]
+	if !p.sorted {
+		i := l.rng.IntN(len(rest))
+		rest[0], rest[i] = rest[i], rest[0]
+	}
+	p.picked++
+	return rest[0]
 }
 
 func (l *lookup) hasIP(inst *catalog.Instance) bool { return l.addressesOf(inst).HasIP() }

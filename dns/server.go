@@ -42,7 +42,8 @@ type Server struct {
 	limits  Limits
 	log     *slog.Logger
 
-	rngs rngSource
+	rngs    rngSource
+	timeout atomic.Pointer[timeout] // the most recent one
 
 	querySlots     semaphore // queries in progress
 	recursionSlots semaphore // exchanges with recursors
@@ -63,8 +64,7 @@ type Server struct {
 	stopped     context.Context // canceled by stop: abort queries in progress
 }
 
-// An rngSource gives each query its own random number generator, because goroutines
-// cannot share one.
+// An rngSource gives each goroutine that serves queries its own random number generator.
 type rngSource struct {
 	mu  sync.Mutex
 	rng *rand.Rand // guarded by mu
@@ -222,19 +222,37 @@ func addrOf(client net.Addr) netip.Addr {
 	return from.Addr().Unmap()
 }
 
-func (s *Server) handleQuery(q *dns.Msg, t Transport, from netip.Addr) *dns.Msg {
+func (s *Server) handleQuery(rng *rand.Rand, q *dns.Msg, t Transport, from netip.Addr) *dns.Msg {
 	if !s.querySlots.tryAcquire() {
 		s.shed.Add(1)
 		return s.handler.Load().emptyReply(q, dns.RcodeServerFailure)
 	}
 	defer s.querySlots.release()
-	defer s.latencies.AddSince(time.Now())
+	start := time.Now()
+	defer s.latencies.AddSince(start)
 	if len(q.Question) > 0 && q.Question[0].Qtype == dns.TypePTR {
-		defer s.ptrLatencies.AddSince(time.Now())
+		defer s.ptrLatencies.AddSince(start)
 	}
-	ctx, cancel := context.WithTimeout(s.stopped, s.limits.Time)
-	defer cancel()
-	return s.handler.Load().ReplyTo(ctx, s.rngs.next(), q, t, from)
+	return s.handler.Load().ReplyTo(s.timeoutFrom(start), rng, q, t, from)
+}
+
+// A timeout is a context that expires Limits.Time after start.
+type timeout struct {
+	ctx    context.Context
+	cancel context.CancelFunc // not called, because any number of queries may use ctx
+	start  time.Time
+}
+
+// timeoutFrom returns the context for a query that arrives now. Queries that arrive
+// within 1/400 of Limits.Time (10 ms by default) share one, and with it one timer.
+func (s *Server) timeoutFrom(now time.Time) context.Context {
+	t := s.timeout.Load()
+	if t == nil || now.Sub(t.start) > s.limits.Time/400 {
+		t = &timeout{start: now}
+		t.ctx, t.cancel = context.WithDeadline(s.stopped, now.Add(s.limits.Time))
+		s.timeout.Store(t)
+	}
+	return t.ctx
 }
 
 // listen opens the same port for UDP and TCP. With port 0, the port that the system

@@ -2,7 +2,6 @@ package dns
 
 import (
 	"context"
-	"iter"
 	"net/netip"
 	"slices"
 
@@ -21,7 +20,7 @@ func (l *lookup) serviceRecords(ctx context.Context, dc string, t parsedName) ([
 		// Unhealthy instances count here. Otherwise, when the last instance tagged udp
 		// failed, clients would get the ports of the TCP instances.
 		f := catalog.Filter{Tags: []string{"udp"}}
-		s, err := SampleFrom(ctx, l.h.src, l.rng, dc, name, f, 1)
+		s, err := l.h.sampler.Sample(ctx, l.rng, dc, name, f, 1)
 		if err != nil {
 			return nil, err
 		}
@@ -37,11 +36,12 @@ func (l *lookup) serviceRecords(ctx context.Context, dc string, t parsedName) ([
 	if len(first.instances) == 0 {
 		return nil, errNoName
 	}
-	return l.instanceRecords(ctx, dc, l.drawn(first, draw), ttlSeconds(l.h.cfg.TTL.forService(name))), nil
+	healthy := picker{batch: first, draw: draw, limit: l.sampleSize()}
+	return l.instanceRecords(ctx, dc, healthy, ttlSeconds(l.h.cfg.TTL.forService(name))), nil
 }
 
 // instanceRecords returns the records for the given instances. ttl is in seconds.
-func (l *lookup) instanceRecords(ctx context.Context, dc string, healthy iter.Seq[*catalog.Instance], ttl uint32) []record {
+func (l *lookup) instanceRecords(ctx context.Context, dc string, healthy picker, ttl uint32) []record {
 	l.limits.answers = l.limits.instances
 	switch l.qtype {
 	case dns.TypeSRV:
@@ -58,7 +58,7 @@ func (l *lookup) instanceRecords(ctx context.Context, dc string, healthy iter.Se
 // addressRecords returns a record for each distinct address of the instances. If none
 // has an IP address but one has a host name, it returns an alias for that name. A name
 // can have only one CNAME and no other records alongside it (RFC 1034, section 3.6.2).
-func (l *lookup) addressRecords(ctx context.Context, healthy iter.Seq[*catalog.Instance], ttl uint32) []record {
+func (l *lookup) addressRecords(ctx context.Context, healthy picker, ttl uint32) []record {
 	maxRecords := l.recordsNeeded()
 	if limit := l.h.cfg.Instances.MostAddresses; limit > 0 {
 		maxRecords = min(maxRecords, limit)
@@ -67,7 +67,7 @@ func (l *lookup) addressRecords(ctx context.Context, healthy iter.Seq[*catalog.I
 	seen := make(map[netip.Addr]bool)
 	alias := ""
 	wantsAddresses := l.qtype == dns.TypeA || l.qtype == dns.TypeAAAA || l.qtype == dns.TypeANY
-	for inst := range healthy {
+	for inst := healthy.next(l); inst != nil; inst = healthy.next(l) {
 		addrs := l.addressesOf(inst)
 		if !addrs.HasIP() {
 			alias = addrs.Main.Address
@@ -75,7 +75,7 @@ func (l *lookup) addressRecords(ctx context.Context, healthy iter.Seq[*catalog.I
 		for _, ip := range addrs.IPs {
 			if ip.IsValid() && !seen[ip.Addr()] && len(found) < maxRecords {
 				seen[ip.Addr()] = true
-				found = append(found, l.ipRecords(ip.Addr(), ttl)...)
+				found = l.appendIP(found, ip.Addr(), ttl)
 			}
 		}
 		if len(found) >= maxRecords || len(seen) > 0 && !wantsAddresses {
@@ -94,7 +94,7 @@ func (l *lookup) addressRecords(ctx context.Context, healthy iter.Seq[*catalog.I
 func (l *lookup) addressesOf(inst *catalog.Instance) address.Set {
 	s := inst.Service
 	addrs := address.OfService(s.Address, s.Port, s.TaggedAddresses, l.useWAN)
-	if host := addrs.Main.Address; host != "" && !addrs.HasIP() && dns.CanonicalName(host) == dns.CanonicalName(l.owner) {
+	if host := addrs.Main.Address; host != "" && !addrs.HasIP() && dns.CanonicalName(host) == l.name {
 		addrs.Main.Address = ""
 	}
 	return addrs.OnNode(l.nodeAddresses(inst.Node))
@@ -113,11 +113,11 @@ type endpoint struct {
 
 // srvRecords returns an SRV record (RFC 2782) for each distinct endpoint of the
 // instances, along with the addresses of its target.
-func (l *lookup) srvRecords(ctx context.Context, dc string, healthy iter.Seq[*catalog.Instance], ttl uint32) []record {
+func (l *lookup) srvRecords(ctx context.Context, dc string, healthy picker, ttl uint32) []record {
 	found := make([]record, 0, min(minSample, l.recordsNeeded()))
 	seenEndpoints := make(map[endpoint]bool)
 	seenTargets := make(map[string]bool)
-	for inst := range healthy {
+	for inst := healthy.next(l); inst != nil; inst = healthy.next(l) {
 		for _, ep := range l.endpointsOf(dc, inst) {
 			if ep.target == "" || seenEndpoints[ep] {
 				continue
@@ -188,10 +188,10 @@ func (l *lookup) targetAddrs(ctx context.Context, ep endpoint, ttl uint32) (addr
 }
 
 // metaRecords returns the metadata of each node once.
-func (l *lookup) metaRecords(healthy iter.Seq[*catalog.Instance], ttl uint32) []record {
+func (l *lookup) metaRecords(healthy picker, ttl uint32) []record {
 	var found []record
 	seen := make(map[string]bool)
-	for inst := range healthy {
+	for inst := healthy.next(l); inst != nil; inst = healthy.next(l) {
 		if seen[inst.Node.Node] {
 			continue
 		}

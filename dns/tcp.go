@@ -85,7 +85,7 @@ func (s *Server) serveConn(conn net.Conn) {
 // connections.
 func (s *Server) serveTCPQuery(q *dns.Msg, client *dns.Conn) {
 	from := addrOf(client.RemoteAddr())
-	reply := s.handleQuery(q, TCP, from)
+	reply := s.handleQuery(s.rngs.next(), q, TCP, from)
 	if reply == nil {
 		return
 	}

@@ -107,7 +107,10 @@ func fillReply(r *dns.Msg, found []record, limits replyLimits) {
 // section to opt and their addresses.
 func setRecords(r *dns.Msg, found []record, opt []dns.RR) {
 	r.Answer = slices.Grow(r.Answer[:0], len(found))
-	r.Extra = slices.Clone(opt)
+	r.Extra = slices.Clip(opt)
+	if len(found) > 0 && found[0].addrs != nil {
+		r.Extra = slices.Grow(r.Extra, len(found))
+	}
 	for _, f := range found {
 		r.Answer = append(r.Answer, f.answer...)
 		r.Extra = append(r.Extra, f.addrs...)
@@ -118,13 +121,15 @@ func setRecords(r *dns.Msg, found []record, opt []dns.RR) {
 // metadata costs more than the rest of a reply, and an answer for a large service has
 // no room for it anyway.
 func addMeta(r *dns.Msg, found []record, size int) {
-	found = slices.DeleteFunc(slices.Clone(found), func(f record) bool { return f.meta == nil })
-	if len(found) == 0 {
+	if !slices.ContainsFunc(found, func(f record) bool { return f.meta != nil }) {
 		return
 	}
 	remaining := size - r.Len()
-	for i := 0; i < len(found) && remaining > 0; i++ {
-		for _, rr := range found[i].meta() {
+	for _, f := range found {
+		if f.meta == nil || remaining <= 0 {
+			continue
+		}
+		for _, rr := range f.meta() {
 			remaining -= dns.Len(rr) - len(rr.Header().Name) // the name may be compressed
 			r.Extra = append(r.Extra, rr)
 		}

@@ -3,6 +3,7 @@ package dns
 import (
 	"encoding/binary"
 	"errors"
+	"math/rand/v2"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -84,8 +85,9 @@ func (r *udpReader) serve(conn net.PacketConn) error {
 // runWorker serves d, and then further datagrams unless enough other workers are idle.
 func (r *udpReader) runWorker(conn net.PacketConn, d datagram) {
 	buf := make([]byte, dns.MinMsgSize) // larger replies get their own
+	rng := r.s.rngs.next()
 	for ok := true; ok; {
-		if reply := r.s.replyToDatagram(d); reply != nil {
+		if reply := r.s.replyToDatagram(rng, d); reply != nil {
 			if err := d.send(conn, reply, buf); err != nil && !errors.Is(err, net.ErrClosed) {
 				r.s.log.Debug("cannot send DNS reply", "to", d.from, "error", err)
 			}
@@ -111,7 +113,7 @@ func (d datagram) send(conn net.PacketConn, reply *dns.Msg, buf []byte) error {
 }
 
 // replyToDatagram returns the reply to d, or nil if d must be ignored.
-func (s *Server) replyToDatagram(d datagram) *dns.Msg {
+func (s *Server) replyToDatagram(rng *rand.Rand, d datagram) *dns.Msg {
 	if len(d.data) < udpHeaderSize {
 		return nil
 	}
@@ -132,7 +134,7 @@ func (s *Server) replyToDatagram(d datagram) *dns.Msg {
 		return reply
 	}
 	from := addrOf(d.from)
-	reply := s.handleQuery(q, UDP, from)
+	reply := s.handleQuery(rng, q, UDP, from)
 	if reply != nil && s.handler.Load().offersTCP(reply) {
 		// Keep the TC bit only if this client has no pending offer for the same query.
 		reply.Truncated = s.offers.add(time.Now(), offerFor(q, from))
