@@ -7,6 +7,7 @@ import (
 
 	"praetor/internal/acl"
 	"praetor/internal/apitypes"
+	"praetor/internal/header"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/radix"
 	"praetor/internal/state"
@@ -58,20 +59,15 @@ func isACLPath(path string) bool {
 	return strings.HasPrefix(path, "/v1/acl/") || strings.HasPrefix(path, "/v1/internal/acl/") || strings.HasPrefix(path, "/v1/agent/token/")
 }
 
-// headerPrimary marks a request that was forwarded to the primary datacenter. Such a
-// request is not forwarded again, even if datacenters disagree about which one is the
-// primary.
-const headerPrimary = "X-Praetor-Primary"
-
 // forwardToPrimary prepares the request for the primary datacenter and returns the
 // error that makes serve forward it there.
 func (a *API) forwardToPrimary(c *call) error {
-	if c.r.Header.Get(headerPrimary) != "" {
+	if c.r.Header.Get(header.Primary) != "" {
 		return a.cfg.Access.NotPrimaryError()
 	}
 	c.r = c.r.Clone(c.r.Context())
-	c.r.Header.Set(headerPrimary, "true")
-	c.r.Header.Del(headerDatacenter) // the request may have come from the primary
+	c.r.Header.Set(header.Primary, "true")
+	c.r.Header.Del(header.FromDatacenter) // the request may have come from the primary
 	q := c.r.URL.Query()
 	q.Del("dc")
 	q.Del("datacenter")

@@ -16,6 +16,7 @@ import (
 	"praetor/internal/lib/cache"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/gather"
+	"praetor/internal/lib/inprocess"
 	"praetor/kv"
 )
 
@@ -140,7 +141,7 @@ func New(cfg Config) *API {
 	a.router = newRouter(a.statusRoutes(), a.kvRoutes(), a.sessionRoutes(), a.txnRoutes(), a.catalogRoutes(), a.overviewRoutes(), a.healthRoutes(), a.queryRoutes(),
 		a.agentRoutes(), a.diagnosisRoutes(), a.agentLogRoutes(), a.eventRoutes(), a.agentServiceRoutes(), a.agentCheckRoutes(),
 		a.agentHealthRoutes(), a.operatorRoutes(), a.usageRoutes(), a.autopilotRoutes(), a.keyringRoutes(), a.coordinateRoutes(), a.snapshotRoutes(), a.historyRoutes(), a.aclRoutes())
-	a.cache = cache.New[string, *bufferedResponse](cfg.Context, cacheLimits, cfg.Jitter)
+	a.cache = cache.New[string, *inprocess.Response](cfg.Context, cacheLimits, cfg.Jitter)
 	a.cache.ServersLostAt = cfg.ServersLostAt
 	return a
 }

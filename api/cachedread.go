@@ -3,12 +3,15 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"strconv"
 	"strings"
 	"time"
 
+	"praetor/internal/header"
 	"praetor/internal/lib/cache"
+	"praetor/internal/lib/inprocess"
 	"praetor/internal/state"
 )
 
@@ -39,18 +42,20 @@ func (a *API) readCached(c *call) (any, error) {
 	hit := e.Watched && directives.allowsAge(a.entryAge(e))
 	if !hit {
 		sent := time.Now()
-		resp, gaveUp := a.revalidate(c.r.Context(), r, e, directives)
+		resp, gaveUp, err := a.revalidate(c.r.Context(), r, e, directives)
 		switch {
-		case resp.cacheable() && !gaveUp: // a canceled response may be truncated
-			if e, _ = a.cache.Put(key, resp.result(key), sent, a.watchFor(key, r)); !e.Watched {
+		case errors.Is(err, inprocess.ErrTooLarge):
+			return nil, tooLargef("Response is too large to cache (limit %d bytes): retry without ?cached", maxCachedBody)
+		case err == nil && isCacheable(resp):
+			if e, _ = a.cache.Put(key, cacheResult(key, resp), sent, a.watchFor(key, r)); !e.Watched {
 				return a.bypassCache(c, r, e.Value)
 			}
 		case gaveUp:
 			hit = true
-		case e.Watched && resp.status >= http.StatusInternalServerError && a.entryAge(e) <= directives.staleIfError:
+		case (err != nil || resp.Status >= http.StatusInternalServerError) && e.Watched && a.entryAge(e) <= directives.staleIfError:
 			hit = true
-		case resp.tooLarge:
-			return nil, tooLargef("Response is too large to cache (limit %d bytes): retry without ?cached", maxCachedBody)
+		case err != nil:
+			return nil, err
 		default:
 			return relayedResponse{resp}, nil
 		}
@@ -88,44 +93,49 @@ const revalidateWait = 250 * time.Millisecond
 
 // revalidate fetches a response to replace e. It gives up early if e's watch is failing
 // and stale-if-error permits e.
-func (a *API) revalidate(ctx context.Context, r *http.Request, e cachedResponse, cc cacheControl) (resp *bufferedResponse, gaveUp bool) {
+func (a *API) revalidate(ctx context.Context, r *http.Request, e cachedResponse, cc cacheControl) (resp *inprocess.Response, gaveUp bool, err error) {
 	if !e.Watched || e.FailingSince.IsZero() || a.entryAge(e)+revalidateWait > cc.staleIfError {
-		return a.fetch(ctx, r), false
+		resp, err = a.fetch(ctx, r)
+		return resp, false, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, revalidateWait)
 	defer cancel()
-	resp = a.fetch(ctx, r)
-	return resp, ctx.Err() != nil
+	resp, err = a.fetch(ctx, r)
+	return resp, ctx.Err() != nil, err
 }
 
 // bypassCache serves a request without the cache. A blocking query waits on a server
 // instead, for at most cache.Wait.
-func (a *API) bypassCache(c *call, r *http.Request, resp *bufferedResponse) (any, error) {
-	if minIndex := c.params.number("index"); minIndex > 0 && resp.index <= minIndex {
+func (a *API) bypassCache(c *call, r *http.Request, resp *inprocess.Response) (_ any, err error) {
+	if minIndex := c.params.number("index"); minIndex > 0 && resp.Index() <= minIndex {
 		c.waited = true
-		resp = a.fetch(c.r.Context(), asBlockingQuery(r, minIndex, min(cmp.Or(c.params.duration("wait"), cache.Wait), cache.Wait)))
+		resp, err = a.fetch(c.r.Context(), asBlockingQuery(r, minIndex, min(cmp.Or(c.params.duration("wait"), cache.Wait), cache.Wait)))
 	}
-	return relayedResponse{resp}, nil
+	return relayedResponse{resp}, err
 }
 
 // relayedResponse is a handler result that is already encoded and is passed on to the
 // client.
-type relayedResponse struct{ *bufferedResponse }
+type relayedResponse struct{ *inprocess.Response }
 
 // send writes the response, indenting it if ?pretty is set.
 func (r relayedResponse) send(c *call) int {
 	h := c.w.Header()
-	r.copyHeader(h)
+	for name, values := range r.Header {
+		if strings.HasPrefix(name, "X-Consul-") || strings.HasPrefix(name, "X-Content-") || name == "Content-Type" {
+			h[name] = values
+		}
+	}
 	if h.Get("X-Cache") == "" {
 		h.Set("X-Cache", "MISS")
 	}
-	body := r.body
+	body := r.Body
 	if c.params.flag("pretty") && h.Get("Content-Type") == "application/json" {
 		body = indentJSON(body)
 	}
-	c.writeHeader(r.status, len(body))
+	c.writeHeader(r.Status, len(body))
 	c.write(body)
-	return r.status
+	return r.Status
 }
 
 // entryAge returns how long e's refreshes have been failing or, on a server, the age of
@@ -154,7 +164,7 @@ func (c *call) cacheKey() (key string, r *http.Request) {
 	r = &http.Request{Method: http.MethodGet, URL: &url, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
 		Host: c.r.Host, Header: http.Header{}, Body: http.NoBody}
 	key = url.Path + "?" + url.RawQuery
-	for _, name := range []string{"X-Consul-Token", "Authorization", "X-Consul-Namespace", "X-Consul-Partition", "X-Praetor-Datacenter", headerTranslate} {
+	for _, name := range []string{"X-Consul-Token", "Authorization", "X-Consul-Namespace", "X-Consul-Partition", header.FromDatacenter, header.Translate} {
 		if values := c.r.Header.Values(name); len(values) > 0 {
 			r.Header[name] = values
 			key += "\n" + name + ": " + strings.Join(values, ", ")

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 
+	"praetor/internal/header"
 	"praetor/internal/state"
 )
 
@@ -40,10 +41,7 @@ func (a *API) checkDatacenter(dc string) error {
 	return otherDatacenterError(dc)
 }
 
-// headerDatacenter names the datacenter that has forwarded a request to this one.
-const headerDatacenter = "X-Praetor-Datacenter"
-
-func fromOtherDatacenter(r *http.Request) bool { return r.Header.Get(headerDatacenter) != "" }
+func fromOtherDatacenter(r *http.Request) bool { return r.Header.Get(header.FromDatacenter) != "" }
 
 // forwardable reports whether ?dc= forwards the route's requests to another datacenter.
 func (r *route) forwardable() bool { return r.crossDC || !r.local && !r.global }
@@ -67,7 +65,7 @@ func (a *API) forwardToDatacenter(c *call, datacenter string) error {
 			}
 		}
 		c.r = a.withoutLocalToken(c.r).Clone(c.r.Context())
-		c.r.Header.Del(headerAgent) // the agent is not a node in the other datacenter
+		c.r.Header.Del(header.Agent) // the agent is not a node in the other datacenter
 		if c.r.URL.Path == sessionCreatePath {
 			if err := makeOutgoingSessionNodeless(c, datacenter); err != nil {
 				return err

@@ -13,13 +13,9 @@ import (
 	"sync"
 
 	"praetor/internal/access"
+	"praetor/internal/header"
 	"praetor/swim/keyring"
 )
-
-// headerRelayed marks a keyring request relayed by another datacenter. Such a request
-// applies only to the LAN pool. Older releases ignore the header and repeat the change
-// in the WAN pool, which is harmless.
-const headerRelayed = "X-Praetor-Keyring-Relayed"
 
 // maxKeyringResponse limits another datacenter's response, in bytes.
 const maxKeyringResponse = 16 << 20
@@ -119,7 +115,7 @@ func (k keyRelay) send(dc, method, query string, body []byte, wantStatus int) ([
 	if err != nil {
 		return nil, err
 	}
-	r.Header.Set(headerRelayed, "true")
+	r.Header.Set(header.KeyringRelayed, "true")
 	k.token.AddTo(r.Header)
 	resp, err := k.roundTrip(dc, r)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"praetor/internal/apitypes"
+	"praetor/internal/header"
 	"praetor/swim/keyring"
 )
 
@@ -70,7 +71,7 @@ func (a *API) runKeyringOp(c *call, req keyring.Request) ([]Keyring, error) {
 	if n := c.params.number("relay-factor"); n > maxRelayFactor {
 		return nil, Invalidf("Invalid relay-factor: must be in the range 0 to %d, got %d", maxRelayFactor, n)
 	}
-	ctx, localOnly := c.r.Context(), c.params.flag("local-only") || c.r.Header.Get(headerRelayed) != ""
+	ctx, localOnly := c.r.Context(), c.params.flag("local-only") || c.r.Header.Get(header.KeyringRelayed) != ""
 	relay := a.newKeyRelay(c, localOnly)
 	needsPrecheck := req.Op == keyring.Use || req.Op == keyring.Remove
 	if needsPrecheck && len(relay.datacenters) > 0 {

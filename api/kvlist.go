@@ -4,15 +4,11 @@ import (
 	"strconv"
 	"strings"
 
+	"praetor/internal/header"
 	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 	"praetor/kv"
 )
-
-// headerMore is set on every response to a request with ?limit or ?after, and reports
-// whether more names follow. Older releases ignore both parameters and never set it, so
-// its absence tells the client that the response is the whole listing.
-const headerMore = "X-Praetor-More"
 
 // A keyPage is the result of listing keys. A blocking query responds when any of its
 // fields changes.
@@ -44,7 +40,7 @@ func (a *API) kvList(c *call) (any, error) {
 	}
 	page := value.(keyPage)
 	if c.params.isPaged() {
-		c.w.Header().Set(headerMore, strconv.FormatBool(page.more))
+		c.w.Header().Set(header.More, strconv.FormatBool(page.more))
 	}
 	switch {
 	case len(page.entries) > 0:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"praetor/catalog"
+	"praetor/internal/lib/inprocess"
 	"praetor/internal/state"
 )
 
@@ -138,9 +139,8 @@ func (a *API) addUsage(c *call, datacenter string, all *Usage) bool {
 	query.Set("dc", datacenter)
 	r.Method, r.URL.RawQuery = http.MethodGet, query.Encode()
 	r.Header.Del("Accept-Encoding")
-	resp := &bufferedResponse{header: http.Header{}}
-	h.ServeHTTP(resp, r)
-	return resp.status == http.StatusOK && json.Unmarshal(resp.body, all) == nil // adds to the map
+	resp, err := inprocess.Do(c.r.Context(), h, r, maxCachedBody)
+	return err == nil && resp.Status == http.StatusOK && json.Unmarshal(resp.Body, all) == nil // adds to the map
 }
 
 func toServiceUsage(u catalog.Usage) ServiceUsage {

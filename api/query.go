@@ -13,6 +13,7 @@ import (
 	"praetor/internal/access"
 	"praetor/internal/acl"
 	"praetor/internal/apitypes"
+	"praetor/internal/header"
 	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 )
@@ -150,7 +151,7 @@ func (a *API) queryExplain(c *call, name string) (any, error) {
 
 // HeaderIncomplete is set when a prepared query returns no results and could not reach
 // all of its failover datacenters.
-const HeaderIncomplete = "X-Praetor-Incomplete"
+const HeaderIncomplete = header.Incomplete
 
 // queryExecute executes a query and returns its result. As in Consul, it does not
 // support blocking: the order changes on every call, and there is no way to wait for
@@ -212,15 +213,7 @@ func (a *API) resolveQuery(c *call, name string) (*catalog.Query, *state.View, e
 	return q, v, nil
 }
 
-// These headers tell a server where a query originated: the name of the agent that
-// received it and the address of that agent's client. They affect only the order of the
-// results.
-const (
-	headerAgent  = "X-Praetor-Agent"
-	headerClient = "X-Praetor-Client"
-)
-
-// addOriginHeaders returns r with headerAgent and headerClient set, unless another
+// addOriginHeaders returns r with header.Agent and header.Client set, unless another
 // agent has already set them. A request from another datacenter is left unchanged,
 // because its originating agent is not a node in this datacenter and the receiving
 // server must not be mistaken for that agent.
@@ -228,26 +221,26 @@ func (a *API) addOriginHeaders(r *http.Request) *http.Request {
 	if fromOtherDatacenter(r) {
 		return r
 	}
-	if r.Header.Get(headerAgent) != "" {
+	if r.Header.Get(header.Agent) != "" {
 		return r
 	}
 	r = r.Clone(r.Context())
-	r.Header.Set(headerAgent, a.cfg.Agent.Self().Config.NodeName)
+	r.Header.Set(header.Agent, a.cfg.Agent.Self().Config.NodeName)
 	client, _, _ := strings.Cut(r.Header.Get("X-Forwarded-For"), ",")
 	if client = strings.TrimSpace(client); client == "" {
 		if addr, err := netip.ParseAddrPort(r.RemoteAddr); err == nil {
 			client = addr.Addr().String()
 		}
 	}
-	r.Header.Set(headerClient, client)
+	r.Header.Set(header.Client, client)
 	return r
 }
 
 // queryOrigin returns the origin of a request, from ?near and the headers set by
 // addOriginHeaders.
 func queryOrigin(c *call) catalog.Asker {
-	addr, _ := netip.ParseAddr(c.r.Header.Get(headerClient)) // the zero Addr means unknown
-	return catalog.Asker{Near: c.params.text("near"), Node: c.r.Header.Get(headerAgent), Addr: addr}
+	addr, _ := netip.ParseAddr(c.r.Header.Get(header.Client)) // the zero Addr means unknown
+	return catalog.Asker{Near: c.params.text("near"), Node: c.r.Header.Get(header.Agent), Addr: addr}
 }
 
 // QueryBody is the body of POST /v1/query and of PUT /v1/query/:id.

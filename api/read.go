@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"praetor/internal/access"
-	"praetor/internal/driver/blocking"
+	"praetor/internal/iopolicy/blocking"
 	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 )

@@ -11,6 +11,7 @@ import (
 	"praetor/catalog"
 	"praetor/internal/acl"
 	"praetor/internal/apitypes"
+	"praetor/internal/header"
 	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 	"praetor/kv"
@@ -202,7 +203,7 @@ func (a *API) newSession(c *call, req sessionRequest) (*kv.Session, error) {
 			req.Node = a.cfg.Agent.Self().Config.NodeName
 		}
 	} else if req.Node == "" {
-		req.Node = c.r.Header.Get(headerAgent)
+		req.Node = c.r.Header.Get(header.Agent)
 	}
 	session := &kv.Session{
 		ID: a.newID(), Name: req.Name, Node: req.Node,

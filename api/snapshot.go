@@ -16,6 +16,7 @@ import (
 	"praetor/api/archive"
 	"praetor/internal/acl"
 	"praetor/internal/consulsnap"
+	"praetor/internal/header"
 	"praetor/internal/state"
 )
 
@@ -269,7 +270,7 @@ const maxRestoreNotes = 64
 // there was nothing to report.
 func (c *call) reportRestore(notes []state.Note) {
 	h := c.w.Header()
-	h.Set("X-Praetor-Restore-Notes", strconv.Itoa(len(notes)))
+	h.Set(header.RestoreNotes, strconv.Itoa(len(notes)))
 	if excess := len(notes) - maxRestoreNotes; excess > 0 { // drop import notes, which come first
 		notes = append(notes[excess:], state.Note{What: fmt.Sprintf("%d more notes: 'praetor snapshot inspect' lists them", excess)})
 	}

@@ -12,6 +12,7 @@ import (
 	"praetor/internal/acl"
 	"praetor/internal/apitypes"
 	"praetor/internal/diagnosis"
+	"praetor/internal/lib/inprocess"
 	"praetor/internal/server"
 	"praetor/internal/state"
 )
@@ -105,7 +106,7 @@ func (a *API) addServerState(ctx context.Context, in *diagnosis.Input) {
 
 // statusFromServer returns a server's response to the request that a client agent has
 // received, or nil if the agent must rely on its own view.
-func (a *API) statusFromServer(c *call) (resp *bufferedResponse) {
+func (a *API) statusFromServer(c *call) (resp *inprocess.Response) {
 	ctx, cancel := context.WithTimeout(c.r.Context(), statusServerTimeout)
 	defer cancel()
 	_, r := c.cacheKey()
@@ -117,13 +118,12 @@ func (a *API) statusFromServer(c *call) (resp *bufferedResponse) {
 	// A server without a leader may be on the minority side of a partition. Its response
 	// makes the agent prefer another server, so a second request is worthwhile.
 	for range 2 {
-		next := &bufferedResponse{header: http.Header{}}
-		a.cfg.Forward.ServeHTTP(next, r.WithContext(ctx))
-		if next.status >= http.StatusInternalServerError || next.tooLarge || ctx.Err() != nil {
+		next, err := inprocess.Do(ctx, a.cfg.Forward, r, maxCachedBody)
+		if err != nil || next.Status >= http.StatusInternalServerError {
 			break
 		}
 		var s struct{ Quorum Quorum }
-		if json.Unmarshal(next.body, &s) != nil || s.Quorum.OK {
+		if json.Unmarshal(next.Body, &s) != nil || s.Quorum.OK {
 			return next
 		}
 		if !isRecovery {

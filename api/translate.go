@@ -6,13 +6,8 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/address"
+	"praetor/internal/header"
 )
-
-// headerTranslate requests WAN addresses for nodes and services in other datacenters.
-// Its value is the client's datacenter. The agent that receives the client's request
-// sets the header, and the agent that serves the request translates the addresses,
-// because only that agent has them.
-const headerTranslate = "X-Praetor-Translate"
 
 // TranslateAddresses wraps h, the user-facing handler of an agent in the given
 // datacenter. In its responses, nodes and services in other datacenters have their WAN
@@ -21,7 +16,7 @@ func TranslateAddresses(datacenter string, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r = r.WithContext(r.Context())
 		r.Header = r.Header.Clone()
-		r.Header.Set(headerTranslate, datacenter)
+		r.Header.Set(header.Translate, datacenter)
 		w.Header().Set("X-Consul-Translate-Addresses", "true")
 		h.ServeHTTP(w, r)
 	})
@@ -35,7 +30,7 @@ func (c *call) translateResult(value any, datacenter string) any {
 	if e, ok := value.(QueryExecution); ok {
 		datacenter = e.Datacenter // the query may have failed over
 	}
-	if clientDC := c.r.Header.Get(headerTranslate); clientDC == "" || strings.EqualFold(clientDC, datacenter) {
+	if clientDC := c.r.Header.Get(header.Translate); clientDC == "" || strings.EqualFold(clientDC, datacenter) {
 		return value
 	}
 	switch v := value.(type) {

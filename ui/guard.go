@@ -7,13 +7,14 @@ import (
 	"net/url"
 	"strings"
 
+	"praetor/internal/header"
 	"praetor/internal/lib/early"
 )
 
 // PageHeader is a header that the web UI adds to its write requests. A page on another
 // site cannot add it, because the browser would first send a CORS preflight request,
 // which the agent does not approve.
-const PageHeader = "X-Praetor-Page"
+const PageHeader = header.Page
 
 // csrfGuard protects against cross-site request forgery: it rejects writes that another
 // site's page sends through the browser of a user who can reach the agent. Other

@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +11,9 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"praetor/internal/lib/inprocess"
+	"praetor/internal/lib/panics"
 )
 
 // A browser opens at most six connections to an agent across all its tabs. The UI
@@ -91,7 +93,11 @@ func (p *pageHandler) serveLive(w http.ResponseWriter, r *http.Request) {
 	defer wg.Wait()
 	defer cancel()
 	for i, query := range queries {
-		wg.Go(func() { defer cancel(); p.watch(ctx, r, i, query, s) })
+		wg.Go(func() {
+			defer panics.Recover(nil, nil)
+			defer cancel()
+			p.watch(ctx, r, i, query, s)
+		})
 	}
 	for {
 		select {
@@ -165,36 +171,25 @@ func (p *pageHandler) runQuery(ctx context.Context, r *http.Request, path, index
 	req := r.Clone(ctx)
 	req.URL, req.RequestURI = u, u.RequestURI()
 	req.Header.Del("Accept-Encoding")
-	rec := &responseBuffer{header: http.Header{}, status: http.StatusOK}
-	p.next.ServeHTTP(rec, req)
-	h := rec.header
-	result = update{Status: rec.status, Leader: h.Get("X-Consul-Knownleader") != "false"}
-	result.Filtered = h.Get("X-Consul-Results-Filtered-By-Acls") == "true"
-	result.Age, _ = strconv.Atoi(h.Get("X-Consul-Lastcontact"))
+	resp, err := inprocess.Do(ctx, p.next, req, maxBodySize)
+	if err != nil {
+		return update{Status: http.StatusInternalServerError, Leader: true, Error: err.Error()}, ""
+	}
+	result = update{
+		Status: resp.Status, Age: int(resp.Staleness().Milliseconds()),
+		Leader:   resp.Header.Get("X-Consul-Knownleader") != "false",
+		Filtered: resp.Header.Get("X-Consul-Results-Filtered-By-Acls") == "true",
+	}
 	switch {
-	case rec.status == http.StatusOK && json.Valid(rec.body.Bytes()):
-		result.Body = rec.body.Bytes()
-	case rec.status == http.StatusNotFound: // a missing item can still be watched
+	case resp.Status == http.StatusOK && json.Valid(resp.Body):
+		result.Body = resp.Body
+	case resp.Status == http.StatusOK: // such as a snapshot
+		result.Error = "the response is not JSON"
+		return result, ""
+	case resp.Status == http.StatusNotFound: // a missing item can still be watched
 	default:
-		result.Error = strings.TrimSpace(rec.body.String())
+		result.Error = strings.TrimSpace(string(resp.Body))
 		return result, ""
 	}
-	return result, h.Get("X-Consul-Index")
-}
-
-// responseBuffer is an http.ResponseWriter that stores the response in memory.
-type responseBuffer struct {
-	header http.Header
-	status int
-	body   bytes.Buffer
-}
-
-func (r *responseBuffer) Header() http.Header    { return r.header }
-func (r *responseBuffer) WriteHeader(status int) { r.status = status }
-
-func (r *responseBuffer) Write(b []byte) (int, error) {
-	if r.body.Len()+len(b) > maxBodySize {
-		return 0, errors.New("response is too large for the web UI")
-	}
-	return r.body.Write(b)
+	return result, resp.Header.Get("X-Consul-Index")
 }

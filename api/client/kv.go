@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"praetor/internal/header"
 	"praetor/kv"
 )
 
@@ -92,7 +93,7 @@ func readPage[T any](ctx context.Context, c *Client, prefix string, v url.Values
 	if err != nil && !IsNotFound(err) {
 		return Page[T]{}, parseQueryMeta(h), err
 	}
-	more := h.Get("X-Praetor-More") == "true"
+	more := h.Get(header.More) == "true"
 	page.Items = slices.DeleteFunc(page.Items, func(item T) bool { return nameOf(item) <= p.After })
 	if p.Limit > 0 && len(page.Items) > p.Limit {
 		page.Items, more = page.Items[:p.Limit], true

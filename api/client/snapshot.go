@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+
+	"praetor/internal/header"
 )
 
 // Snapshot saves and restores archives of the entire cluster state. See package archive
@@ -62,7 +64,7 @@ func (s Snapshot) RestoreWithReport(ctx context.Context, r io.Reader) (notes []s
 		return nil, fmt.Errorf("PUT %s: nothing was restored because the responder is not an agent: got %q", path, b)
 	}
 	notes = parseWarnings(resp.Header)
-	if resp.Header.Get("X-Praetor-Restore-Notes") == "" {
+	if resp.Header.Get(header.RestoreNotes) == "" {
 		notes = append(notes, "the server runs an older release that does not report what it skips: locked keys may have "+
 			"changed, and tokens may be missing. To avoid this, upgrade all servers before a restore")
 	}

@@ -14,7 +14,7 @@ import (
 	"praetor/api"
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/services/definition"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 // serviceSamples and checkSamples cover every field in every accepted form. Keys marked
@@ -64,12 +64,12 @@ func invocationWithFile(name string) *invocation {
 	return c
 }
 
-func parseHTTPService(t *testing.T, body []byte) local.Service {
+func parseHTTPService(t *testing.T, body []byte) localcatalog.Service {
 	var d api.ServiceDefinition
 	if err := json.Unmarshal(body, &d); err != nil {
 		t.Fatalf("%s: %v", body, err)
 	}
-	s, _, err := definition.Service(d, local.FromFile)
+	s, _, err := definition.Service(d, localcatalog.FromFile)
 	if err != nil {
 		t.Fatalf("%s: %v", body, err)
 	}
@@ -99,7 +99,7 @@ func TestDefinitionsParseIdenticallyFromFileCLIAndHTTP(t *testing.T) {
 				t.Fatal(err)
 			}
 			sent, _ := json.Marshal(defs[0])
-			for source, got := range map[string]local.Service{"file": cfg.Definitions.Services[0], "command": parseHTTPService(t, sent), "HTTP": parseHTTPService(t, []byte(body))} {
+			for source, got := range map[string]localcatalog.Service{"file": cfg.Definitions.Services[0], "command": parseHTTPService(t, sent), "HTTP": parseHTTPService(t, []byte(body))} {
 				if diff := cmp.Diff(want, got); diff != "" {
 					t.Errorf("%s: %s: -want +got\n%s", source, body, diff)
 				}
@@ -146,7 +146,7 @@ func TestInvalidDefinitionIsCriticalAndDoesNotReplaceValidOne(t *testing.T) {
 		{web, `service { id = "web" port = 99999 }`},
 		{topLevelCheck + `id = "c" ttl = "1m" status = "passing" }`, topLevelCheck + `id = "c" tcp = "a" interval = "1s" status = "passing" }`},
 	} {
-		state := local.New(0, local.Config{})
+		state := localcatalog.New(0, localcatalog.Config{})
 		load := func(text, want string, wantErrs int) {
 			t.Helper()
 			cfg, _, err := config.Load([]string{"-dev", "-hcl", text}, config.OS())

@@ -12,7 +12,7 @@ import (
 	"praetor/internal/agent"
 	"praetor/internal/agent/config"
 	"praetor/internal/lib/redact"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 var validateCommand = command{
@@ -84,7 +84,7 @@ func validate(c *invocation, format string, quiet bool) error {
 	}
 	// An agent would start despite invalid definitions, but would not be able to use
 	// them.
-	if invalid := local.New(0, local.Config{}).ReplaceFileDefinitions(0, cfg.Definitions.Services, cfg.Definitions.Checks); len(invalid) > 0 {
+	if invalid := localcatalog.New(0, localcatalog.Config{}).ReplaceFileDefinitions(0, cfg.Definitions.Services, cfg.Definitions.Checks); len(invalid) > 0 {
 		return fmt.Errorf("%w; definitions that the agent cannot use: %d", invalid[0], len(invalid))
 	}
 	if !quiet {

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"praetor/internal/dev/testdepth"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 // runValidate runs 'praetor validate' on a file and returns the exit code and standard
@@ -24,12 +24,12 @@ func runValidate(t *testing.T, name string) (int, string) {
 func TestValidateEnforcesServiceLimit(t *testing.T) {
 	t.Parallel()
 	testdepth.SkipIfShort(t, "validates 16,000 services")
-	services := make([]string, local.MaxServices+2)
+	services := make([]string, localcatalog.MaxServices+2)
 	for i := range services {
 		services[i] = fmt.Sprintf(`{"name": "s%d"}`, i)
 	}
 	for n, want := range map[int]string{
-		local.MaxServices: "",
+		localcatalog.MaxServices: "",
 		len(services): `Error! service "s8192": this agent has reached its limit of 8192 services; ` +
 			"definitions that the agent cannot use: 2\n",
 	} {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"praetor/catalog"
+	"praetor/internal/header"
 )
 
 // A Credential is the token sent with a request. The zero value is the anonymous token.
@@ -17,8 +18,7 @@ type Credential struct {
 }
 
 const (
-	headerToken  = "X-Consul-Token"
-	headerOrigin = "X-Praetor-Token-Origin"
+	headerToken = "X-Consul-Token"
 )
 
 // CredentialOf returns a request's token from the ?token parameter, the X-Consul-Token
@@ -36,7 +36,7 @@ func CredentialOf(r *http.Request) Credential {
 			secret = rest
 		}
 	}
-	return Credential{strings.TrimSpace(secret), firstValue(r.Header, headerOrigin)}
+	return Credential{strings.TrimSpace(secret), firstValue(r.Header, header.TokenOrigin)}
 }
 
 // firstValue is a faster h.Get for a name that is already in canonical form.
@@ -64,7 +64,7 @@ func (c Credential) ApplyTo(r *http.Request) *http.Request {
 		name, _ = url.QueryUnescape(name)
 		return name == "token"
 	}), "&")
-	for _, name := range []string{"Authorization", headerToken, headerOrigin} {
+	for _, name := range []string{"Authorization", headerToken, header.TokenOrigin} {
 		r.Header.Del(name)
 	}
 	c.AddTo(r.Header)
@@ -77,7 +77,7 @@ func (c Credential) AddTo(h http.Header) {
 		h.Set(headerToken, c.Secret)
 	}
 	if c.Origin != "" {
-		h.Set(headerOrigin, c.Origin)
+		h.Set(header.TokenOrigin, c.Origin)
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"unicode"
+
+	"praetor/internal/header"
 )
 
 // A Purpose identifies one of the agent's own tokens. It is the token's key under
@@ -138,7 +140,7 @@ func (t *Tokens) WithDefaultToken(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c := t.For(Default); c.Secret != "" && CredentialOf(r).Secret == "" {
 			r = c.ApplyTo(r)
-		} else if r.Header.Get(headerOrigin) != "" { // only agents may set the origin header
+		} else if r.Header.Get(header.TokenOrigin) != "" { // only agents may set the origin header
 			r = Credential{Secret: CredentialOf(r).Secret}.ApplyTo(r)
 		}
 		h.ServeHTTP(w, r)

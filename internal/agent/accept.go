@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"praetor/api"
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/internal/wan"
 )
 
@@ -53,7 +53,7 @@ func (d *datacenters) Bindings(ctx context.Context) ([]api.DatacenterBinding, er
 	return all, nil
 }
 
-func apiCluster(id roster.Identity, servers []wan.Server) api.DatacenterCluster {
+func apiCluster(id agenttags.Identity, servers []wan.Server) api.DatacenterCluster {
 	c := api.DatacenterCluster{Epoch: id.Epoch.String(), Servers: []string{}}
 	if id.Cluster != 0 {
 		c.Cluster = formatClusterID(id.Cluster)

@@ -12,7 +12,7 @@ import (
 	"praetor/internal/access"
 	"praetor/internal/acl"
 	"praetor/internal/agent/transport"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 	"praetor/internal/state"
 	"praetor/swim/coordinate"
 )
@@ -89,24 +89,24 @@ func mayForceLeave(caller *acl.Caller, cat *catalog.State, node string) bool {
 	return health != nil && health.Status == catalog.Critical && caller.May(acl.Operator.Write(""))
 }
 
-func (g guardedCluster) NodeEntries(ctx context.Context, node string) (local.View, error) {
+func (g guardedCluster) NodeEntries(ctx context.Context, node string) (localcatalog.View, error) {
 	caller, err := g.writeCaller(ctx)
 	if err != nil {
-		return local.View{}, err
+		return localcatalog.View{}, err
 	}
 	v, err := g.inner.NodeEntries(ctx, node)
 	switch {
 	case err != nil:
-		return local.View{}, err
+		return localcatalog.View{}, err
 	case caller.May(acl.Node.Read(node)):
 		services := filterVisible(v.Services, caller.MayReadService)
-		return local.View{Node: v.Node, Services: services, Checks: filterVisible(v.Checks, caller.MayReadCheck), Partial: len(services) < len(v.Services)}, nil
+		return localcatalog.View{Node: v.Node, Services: services, Checks: filterVisible(v.Checks, caller.MayReadCheck), Partial: len(services) < len(v.Services)}, nil
 	case mayForceLeave(caller, g.guard.Store.View().Catalog, node):
 		// Reveal only the serfHealth check, which force-leave needs to confirm that the
 		// node has failed.
-		return local.View{Node: &catalog.Node{Node: node}, Checks: filterVisible(v.Checks, func(check *catalog.Check) bool { return check.CheckID == catalog.SerfHealth })}, nil
+		return localcatalog.View{Node: &catalog.Node{Node: node}, Checks: filterVisible(v.Checks, func(check *catalog.Check) bool { return check.CheckID == catalog.SerfHealth })}, nil
 	}
-	return local.View{Partial: true}, nil
+	return localcatalog.View{Partial: true}, nil
 }
 
 func (g guardedCluster) UpdateCoordinate(ctx context.Context, node string, coord coordinate.Coordinate) error {

@@ -26,7 +26,7 @@ import (
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/network"
 	"praetor/internal/lib/slowlock"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 	"praetor/raft/wal"
 )
 
@@ -189,7 +189,7 @@ func (a *Agent) build(ctx context.Context, ls *listeners) error {
 func (a *Agent) buildServices(ctx context.Context, c loop.Clock) (err error) {
 	checks := a.cfg.Checks
 	a.services, err = services.New(ctx, c, services.Options{
-		Local: local.Config{
+		Local: localcatalog.Config{
 			Node: a.catalogNode(), OutputDelay: checks.OutputDelay,
 			OutputMax: checks.OutputMax, DiscardOutput: checks.DiscardOutput, Rand: a.opts.Rand.NewRand(),
 		},

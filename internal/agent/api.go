@@ -12,7 +12,7 @@ import (
 	"praetor/catalog"
 	"praetor/internal/agent/services"
 	"praetor/internal/agent/telemetry"
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/swim"
@@ -50,8 +50,8 @@ func apiMember(m swim.Member) api.Member {
 	}
 	// Clients such as Nomad expect VERSION:REVISION. The gossiped tag has no colon,
 	// because older releases treat the whole tag as the version.
-	if build, ok := tags[roster.TagBuild]; ok && !strings.Contains(build, ":") {
-		tags[roster.TagBuild] = build + ":"
+	if build, ok := tags[agenttags.TagBuild]; ok && !strings.Contains(build, ":") {
+		tags[agenttags.TagBuild] = build + ":"
 	}
 	return api.Member{
 		Name: m.Name, Addr: m.Addr.Addr().String(), Port: m.Addr.Port(), Tags: tags, Status: apiMemberStatus(m.State),

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/transport"
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/internal/wan"
 	"praetor/raft"
 )
@@ -116,7 +116,7 @@ func (b *binder) runRound(ctx context.Context, includeFailed bool) roundResult {
 		if !includeFailed && !n.State.Live() {
 			continue
 		}
-		p := wan.Peer{Datacenter: msg.Datacenter, Identity: msg.Identity, Server: wan.Server{Name: n.Name + "." + msg.Datacenter, Addr: roster.ParseAgent(n).Addr}}
+		p := wan.Peer{Datacenter: msg.Datacenter, Identity: msg.Identity, Server: wan.Server{Name: n.Name + "." + msg.Datacenter, Addr: agenttags.ParseAgent(n).Addr}}
 		exchanges.Go(func() {
 			reply, err := b.dialer(b.trust.HandshakeLAN).ExchangeBindings(ctx, p.Addr, msg)
 			b.update(func(d *wan.Directory) {

@@ -13,9 +13,9 @@ import (
 
 	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/transport"
+	"praetor/internal/agenttags"
 	"praetor/internal/datadir"
 	"praetor/internal/lib/slowlock"
-	"praetor/internal/roster"
 	"praetor/internal/wan"
 	"praetor/raft"
 	"praetor/swim"
@@ -112,13 +112,13 @@ func (b *binder) onTargetsResponded() {
 // needsFirstSync reports whether this server has yet to fetch the bindings from an
 // existing cluster.
 func (b *binder) needsFirstSync() bool {
-	return !b.ready.Load() && slices.ContainsFunc(b.lan.Members(), func(m swim.Member) bool { return m.ID != b.nodeID && roster.ParseAgent(m).Cluster != 0 })
+	return !b.ready.Load() && slices.ContainsFunc(b.lan.Members(), func(m swim.Member) bool { return m.ID != b.nodeID && agenttags.ParseAgent(m).Cluster != 0 })
 }
 
 // checkAdmission decides whether the joining members may enter the WAN pool. It is the
 // pool's swim.Config.Refuse callback.
 func (b *binder) checkAdmission(joining, members []swim.Member) (err error) {
-	if b.needsFirstSync() && !strings.EqualFold(roster.ParseAgent(joining[0]).Datacenter, b.cfg.Node.Datacenter) {
+	if b.needsFirstSync() && !strings.EqualFold(agenttags.ParseAgent(joining[0]).Datacenter, b.cfg.Node.Datacenter) {
 		return errors.New("this server has not yet learned which cluster owns each datacenter name")
 	}
 	b.datacenters.View(func(d *wan.Directory) {

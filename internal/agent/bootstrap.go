@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"praetor/internal/agenttags"
 	"praetor/internal/diagnosis"
-	"praetor/internal/roster"
 	"praetor/swim"
 )
 
@@ -51,7 +51,7 @@ func (a *serverAgent) reportWaiting(ctx context.Context) {
 // isAlone reports whether no other server is alive.
 func isAlone(selfID string, members []swim.Member) bool {
 	return !slices.ContainsFunc(members, func(m swim.Member) bool {
-		return m.ID != selfID && m.State == swim.Alive && roster.ParseAgent(m).Server
+		return m.ID != selfID && m.State == swim.Alive && agenttags.ParseAgent(m).Server
 	})
 }
 
@@ -60,7 +60,7 @@ func isAlone(selfID string, members []swim.Member) bool {
 func waitingReason(expect int, selfID string, members []swim.Member) string {
 	servers, mismatched := 0, 0
 	for _, m := range members {
-		tags := roster.ParseAgent(m)
+		tags := agenttags.ParseAgent(m)
 		if m.State != swim.Alive || !tags.Server {
 			continue
 		}

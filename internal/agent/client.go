@@ -6,8 +6,9 @@ import (
 
 	"praetor/internal/agent/loop"
 	"praetor/internal/agent/transport"
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/internal/security"
+	"praetor/internal/serverlist"
 	"praetor/swim"
 )
 
@@ -32,7 +33,7 @@ func (a *clientAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners
 	g.Name, g.ID, g.Rand = a.cfg.Node.Name, a.nodeID, a.opts.Rand.NewRand()
 	cluster, _ := a.servers.Servers()
 	g.Tags = a.clientTags(cluster)
-	a.servers.OnUpdate = func(members []swim.Member, old, next *roster.ServerList) { a.followServers(ctx, members, old, next) }
+	a.servers.OnUpdate = func(members []swim.Member, old, next *serverlist.List) { a.followServers(ctx, members, old, next) }
 	core, err := swim.New(c.Now(), g)
 	if err != nil {
 		return err
@@ -43,10 +44,10 @@ func (a *clientAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners
 }
 
 // followServers reacts to a change in the gossip pool, after which the server list is next.
-func (a *clientAgent) followServers(ctx context.Context, members []swim.Member, old, next *roster.ServerList) {
+func (a *clientAgent) followServers(ctx context.Context, members []swim.Member, old, next *serverlist.List) {
 	own, dc := next.OwnCluster.Identity, a.cfg.Node.Datacenter
 	previous := a.enforcer.current.Load().Mode
-	if mode := roster.FollowMode(previous, members, dc, own); mode != previous {
+	if mode := serverlist.FollowMode(previous, members, dc, own); mode != previous {
 		a.enforce(security.Record{Mode: mode})
 	}
 	if own.Epoch != old.OwnCluster.Epoch {
@@ -71,8 +72,8 @@ func (a *clientAgent) followServers(ctx context.Context, members []swim.Member, 
 
 // clientTags returns a client agent's gossip tags. After a quorum recovery, the tags
 // include the cluster's new epoch, which holds back a server that starts with the old history.
-func (a *clientAgent) clientTags(cluster roster.Identity) map[string]string {
-	tags := a.withTLSTag(roster.ClientTags(a.cfg.Node.Datacenter, a.opts.Version))
+func (a *clientAgent) clientTags(cluster agenttags.Identity) map[string]string {
+	tags := a.withTLSTag(agenttags.ClientTags(a.cfg.Node.Datacenter, a.opts.Version))
 	if cluster.Epoch != 0 {
 		cluster.SetTags(tags)
 	}

@@ -10,8 +10,8 @@ import (
 	"praetor/api"
 	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/transport"
+	"praetor/internal/agenttags"
 	"praetor/internal/lib/network"
-	"praetor/internal/roster"
 	"praetor/internal/wan"
 	"praetor/swim"
 )
@@ -29,7 +29,7 @@ type datacenters struct {
 
 func (a *serverAgent) newDatacenters(ctx context.Context) *datacenters {
 	d := transport.NewDatacenters(ctx, a.dialer(a.trust.HandshakeWAN), a.cfg.Node.Datacenter, a.nodeID, a.cfg.Raft.LeaderWait, a.log)
-	d.Self = func() roster.Identity { return a.driver.core.Status().Identity }
+	d.Self = func() agenttags.Identity { return a.driver.core.Status().Identity }
 	return &datacenters{Datacenters: d, network: a.opts.Network, selfName: a.cfg.Node.Name + "." + a.cfg.Node.Datacenter}
 }
 
@@ -83,7 +83,7 @@ func (d *datacenters) Coordinates() []api.DatacenterCoordinates {
 		all[i] = api.DatacenterCoordinates{Datacenter: name, AreaID: "wan", Coordinates: []api.Coordinate{}}
 	}
 	for _, m := range d.pool.Members() {
-		i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, roster.ParseAgent(m).Datacenter) })
+		i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, agenttags.ParseAgent(m).Datacenter) })
 		if coord, ok := coords[m.Name]; ok && i >= 0 {
 			node := strings.TrimSuffix(m.Name, "."+names[i])
 			all[i].Coordinates = append(all[i].Coordinates, api.Coordinate{Node: node, Coord: coord})

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"praetor/api"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 // Several clients register and deregister the same service concurrently. The updates to
@@ -61,7 +61,7 @@ func storedServicePorts(t *testing.T, dir string) (ports []int) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		def, err := local.DecodeService(b)
+		def, err := localcatalog.DecodeService(b)
 		if err != nil {
 			t.Fatal(err)
 		}

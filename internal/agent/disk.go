@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/telemetry"
-	"praetor/internal/driver/diskqueue"
+	"praetor/internal/iopolicy/diskqueue"
 	"praetor/internal/server"
 	"praetor/raft"
 	"praetor/raft/wal"

@@ -8,7 +8,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/agent/telemetry"
-	"praetor/internal/driver/diskqueue"
+	"praetor/internal/iopolicy/diskqueue"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/kv"

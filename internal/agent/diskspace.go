@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 
-	"praetor/internal/driver/diskqueue"
+	"praetor/internal/iopolicy/diskqueue"
 	"praetor/raft/wal"
 )
 

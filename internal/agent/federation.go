@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"praetor/internal/agenttags"
 	"praetor/internal/datadir"
 	"praetor/internal/lib/slowlock"
-	"praetor/internal/roster"
 	"praetor/internal/wan"
 	"praetor/raft"
 	"praetor/swim"
@@ -27,7 +27,7 @@ import (
 // this check.
 //
 // When an operator removes the datacenter from the WAN pool, one server leaves and
-// announces this in the LAN pool through roster.TagWANToggles. The other servers follow,
+// announces this in the LAN pool through agenttags.TagWANToggles. The other servers follow,
 // including any that were down at the time. Until an operator joins again, the servers
 // form a private pool instead. Its messages carry a different label, so other
 // datacenters cannot pull the servers back in.
@@ -36,7 +36,7 @@ type federation struct {
 	changed chan struct{} // signals a membership change in either pool
 
 	mu         slowlock.Mutex // held while this server leaves or rejoins
-	generation uint64         // number of leaves and rejoins; gossiped as roster.TagWANToggles
+	generation uint64         // number of leaves and rejoins; gossiped as agenttags.TagWANToggles
 	left       atomic.Bool    // this server has left the WAN pool
 }
 
@@ -82,20 +82,20 @@ func (a *serverAgent) refreshTags(ctx context.Context) {
 // neighborTags returns the gossip tags that the other servers of this datacenter need.
 func (a *serverAgent) neighborTags(generation uint64) map[string]string {
 	tags := a.withTLSTag(map[string]string{})
-	roster.SetSecurityTags(tags, a.securitySettings())
+	agenttags.SetSecurityTags(tags, a.securitySettings())
 	if a.cfg.Ports.SerfWAN <= 0 {
 		return tags
 	}
-	tags[roster.TagPortWAN] = strconv.Itoa(a.cfg.Ports.SerfWAN)
+	tags[agenttags.TagPortWAN] = strconv.Itoa(a.cfg.Ports.SerfWAN)
 	if generation > 0 {
-		tags[roster.TagWANToggles] = strconv.FormatUint(generation, 10)
+		tags[agenttags.TagWANToggles] = strconv.FormatUint(generation, 10)
 	}
 	return tags
 }
 
 // wanTags returns the tags that the servers of all datacenters need.
 func (a *serverAgent) wanTags() map[string]string {
-	tags := roster.ServerTags(a.cfg.Node.Datacenter, a.opts.Version, a.cfg.Ports.Server)
+	tags := agenttags.ServerTags(a.cfg.Node.Datacenter, a.opts.Version, a.cfg.Ports.Server)
 	a.driver.core.Status().Identity.SetTags(tags)
 	return a.withTLSTag(tags)
 }
@@ -171,7 +171,7 @@ func (f *federation) followNeighbors(ctx context.Context) (left bool) {
 	defer f.mu.Unlock()
 	generation, st := f.generation, f.driver.core.Status()
 	for _, m := range f.lan.Members() {
-		if a := roster.ParseAgent(m); a.Server && a.Identity == st.Identity && st.Config.IsVoter(raft.NodeID(m.ID)) {
+		if a := agenttags.ParseAgent(m); a.Server && a.Identity == st.Identity && st.Config.IsVoter(raft.NodeID(m.ID)) {
 			generation = max(generation, a.WANToggles)
 		}
 	}
@@ -228,7 +228,7 @@ func (a *serverAgent) missingNeighbors() map[string]netip.AddrPort {
 func (a *serverAgent) neighbors() []swim.Member {
 	cluster := a.datacenters.Self().Cluster
 	return slices.DeleteFunc(slices.Clone(a.lan.Members()), func(m swim.Member) bool {
-		s := roster.ParseAgent(m)
+		s := agenttags.ParseAgent(m)
 		return !s.Server || m.ID == a.nodeID || m.State.Gone() || s.HasClusterTag && s.Cluster != cluster
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/loop"
 	"praetor/internal/datadir"
-	"praetor/internal/driver/join"
+	"praetor/internal/iopolicy/join"
 	"praetor/swim"
 )
 

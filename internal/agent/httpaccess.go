@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"praetor/internal/agent/config"
+	"praetor/internal/header"
 	"praetor/internal/lib/early"
 )
 
@@ -39,9 +40,9 @@ func (h httpAccess) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	for name := range r.Header {
-		if strings.HasPrefix(name, "X-Praetor-") { // agents trust these headers, so users must not set them
+		if header.IsPrivate(name) { // agents trust these headers, so users must not set them
 			r = r.Clone(r.Context())
-			maps.DeleteFunc(r.Header, func(name string, _ []string) bool { return strings.HasPrefix(name, "X-Praetor-") })
+			maps.DeleteFunc(r.Header, func(name string, _ []string) bool { return header.IsPrivate(name) })
 			break
 		}
 	}

@@ -19,7 +19,7 @@ import (
 	"praetor/catalog"
 	"praetor/internal/agent/config"
 	"praetor/internal/dev/loopback"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 // testAddrPrefix returns the address prefix for the servers that this process starts.
@@ -97,7 +97,7 @@ func TestConsulDataDirIsRejected(t *testing.T) {
 func TestMaintenanceSurvivesRestart(t *testing.T) {
 	dir, ctx := t.TempDir(), context.Background()
 	fromFile := func(c *config.Config) {
-		c.Definitions.Services = []local.Service{{Spec: catalog.Service{Service: "db"}}}
+		c.Definitions.Services = []localcatalog.Service{{Spec: catalog.Service{Service: "db"}}}
 	}
 	var a *Agent
 	restart := func() (inMaintenance []string) {
@@ -145,11 +145,11 @@ func TestMaintenanceSurvivesRestart(t *testing.T) {
 // must not reset it to passing. This also holds for a TTL check defined in a file.
 func TestReportedStatusSurvivesRestart(t *testing.T) {
 	dir, ctx := t.TempDir(), context.Background()
-	ttl := local.Probe{Kind: local.KindTTL, TTL: time.Hour}
+	ttl := localcatalog.Probe{Kind: localcatalog.KindTTL, TTL: time.Hour}
 	start := func() agentAPI {
 		t.Helper()
 		a, err := startServer(t, dir, func(c *config.Config) {
-			c.Definitions.Checks = []local.Check{{ID: "file", Name: "file", Status: catalog.Passing, Probe: ttl, Source: local.FromFile}}
+			c.Definitions.Checks = []localcatalog.Check{{ID: "file", Name: "file", Status: catalog.Passing, Probe: ttl, Source: localcatalog.FromFile}}
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -208,7 +208,7 @@ func TestChecksSurviveRestart(t *testing.T) {
 	start := func() agentAPI {
 		t.Helper()
 		a, err := startServer(t, dir, func(c *config.Config) {
-			c.Definitions.Services = []local.Service{{Spec: catalog.Service{Service: "db"}}}
+			c.Definitions.Services = []localcatalog.Service{{Spec: catalog.Service{Service: "db"}}}
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -17,7 +17,7 @@ import (
 	"praetor/internal/agent/telemetry"
 	"praetor/internal/agent/transport"
 	"praetor/internal/datadir"
-	"praetor/internal/driver/join"
+	"praetor/internal/iopolicy/join"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/raft"

@@ -8,7 +8,7 @@ import (
 
 	"praetor/api"
 	"praetor/dns"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/kv"
@@ -137,14 +137,14 @@ type localCluster struct {
 func (d *driver) Await(context.Context) {}
 
 // NodeEntries implements transport.Cluster.
-func (d *driver) NodeEntries(ctx context.Context, node string) (local.View, error) {
+func (d *driver) NodeEntries(ctx context.Context, node string) (localcatalog.View, error) {
 	if err := d.Barrier(ctx, state.Default); err != nil {
-		return local.View{}, err
+		return localcatalog.View{}, err
 	}
 	c := d.View().Catalog
 	n, services, _ := c.NodeServices(node, nil)
 	checks, _ := c.NodeChecks(node, nil)
-	return local.View{Node: n, Services: services, Checks: checks}, nil
+	return localcatalog.View{Node: n, Services: services, Checks: checks}, nil
 }
 
 // UpdateCoordinate implements transport.Cluster.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"praetor/api"
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/swim"
 )
 
@@ -33,7 +33,7 @@ func (d *datacenters) Check(ctx context.Context) ([]api.ServerReach, error) {
 	servers := make([]api.ServerReach, len(others))
 	var checks sync.WaitGroup
 	for i, m := range others {
-		a := roster.ParseAgent(m)
+		a := agenttags.ParseAgent(m)
 		serverAddr := a.Addr.String()
 		servers[i] = api.ServerReach{
 			Node: m.Name, Datacenter: a.Datacenter, Status: apiMemberStatus(m.State).String(),
@@ -46,7 +46,7 @@ func (d *datacenters) Check(ctx context.Context) ([]api.ServerReach, error) {
 		for n, probe := range []func() error{
 			func() error { return d.pool.Ping(ctx, m.Name) },
 			func() error { return d.probeTCP(ctx, m.Addr.String()) },
-			func() error { return d.Ping(ctx, a.Addr, roster.Identity{}) },
+			func() error { return d.Ping(ctx, a.Addr, agenttags.Identity{}) },
 		} {
 			checks.Go(func() { checkPath(ctx, &servers[i].Paths[n], probe) })
 		}

@@ -14,7 +14,7 @@ import (
 	"praetor/catalog"
 	"praetor/internal/acl"
 	"praetor/internal/apitypes"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 	"praetor/swim"
 )
 
@@ -190,7 +190,7 @@ func (in *Input) countInstances(service string) (n int) {
 func (in *Input) failure(checks []*catalog.Check) apitypes.Failure {
 	precedence := func(c *catalog.Check) int {
 		return slices.Index([]bool{
-			c.Status != catalog.Passing && local.IsMaintenance(c.CheckID),
+			c.Status != catalog.Passing && localcatalog.IsMaintenance(c.CheckID),
 			c.Status != catalog.Passing && c.CheckID == catalog.SerfHealth,
 			c.Status == catalog.Critical, c.Status == catalog.Warning, true,
 		}, true)
@@ -198,7 +198,7 @@ func (in *Input) failure(checks []*catalog.Check) apitypes.Failure {
 	c := slices.MinFunc(checks, func(a, b *catalog.Check) int { return precedence(a) - precedence(b) })
 	f := apitypes.Failure{Node: c.Node, CheckID: c.CheckID, Status: c.Status}
 	switch {
-	case local.IsMaintenance(c.CheckID):
+	case localcatalog.IsMaintenance(c.CheckID):
 		f.Status, f.Reason = apitypes.InMaintenance, Reason(c.Notes)
 	case c.CheckID == catalog.SerfHealth:
 		f.Reason = nodeFailed

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"praetor/internal/acl"
+	"praetor/internal/agenttags"
 	"praetor/internal/apitypes"
 	"praetor/internal/guard"
-	"praetor/internal/roster"
 	"praetor/raft"
 	"praetor/swim"
 )
@@ -142,7 +142,7 @@ func (in *Input) peers() []raft.Peer {
 func (in *Input) servers() (servers []apitypes.QuorumServer, expected int) {
 	var members []swim.Member
 	for _, m := range in.Members {
-		if m.Tags[roster.TagRole] == roster.RoleServer {
+		if m.Tags[agenttags.TagRole] == agenttags.RoleServer {
 			members = append(members, m)
 		}
 	}
@@ -169,7 +169,7 @@ func (in *Input) servers() (servers []apitypes.QuorumServer, expected int) {
 	}
 	formed := in.ID != 0
 	for _, m := range members {
-		a := roster.ParseAgent(m)
+		a := agenttags.ParseAgent(m)
 		if m.State.Gone() || in.ID != 0 && a.HasClusterTag && a.Cluster != in.ID {
 			continue
 		}
@@ -188,7 +188,7 @@ func (in *Input) servers() (servers []apitypes.QuorumServer, expected int) {
 
 // stateOf returns the state of a member of the Raft configuration, other than the leader.
 func (in *Input) stateOf(m swim.Member, voter bool) string {
-	a := roster.ParseAgent(m)
+	a := agenttags.ParseAgent(m)
 	switch {
 	case m.State.Gone():
 		return stateLeft

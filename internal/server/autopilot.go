@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"time"
 
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/raft"
 	"praetor/swim"
 )
@@ -138,7 +138,7 @@ func (s *Server) removalReason(now time.Duration, h Health, sh ServerHealth) str
 	switch {
 	case known && m.State.Gone():
 		return "has left"
-	case known && m.State.Live() && !roster.ParseAgent(m).Server:
+	case known && m.State.Live() && !agenttags.ParseAgent(m).Server:
 		return "is no longer a server"
 	}
 	cfg, record := s.machine.View.AutopilotConfig(), s.duties.healthRecords[sh.ID]
@@ -185,7 +185,7 @@ func (s *Server) hasSurplusVoters(h Health) bool {
 func (s *Server) nextConfigFromGossip(now time.Duration) (raft.Configuration, string) {
 	c := s.raft.Config()
 	for _, m := range s.Pool.Members() {
-		a := roster.ParseAgent(m)
+		a := agenttags.ParseAgent(m)
 		if !a.Server || a.Datacenter != s.cfg.Datacenter || !m.State.Live() {
 			continue
 		}

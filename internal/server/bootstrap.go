@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"praetor/internal/agenttags"
 	"praetor/internal/lib/shell"
-	"praetor/internal/roster"
 	"praetor/raft"
 	"praetor/swim"
 )
@@ -30,11 +30,11 @@ import (
 // configurations succeeds (see raft.Bootstrap). The other server withdraws once gossip
 // reaches it. The cluster's random ID permanently keeps out servers of other clusters.
 type bootstrap struct {
-	enabled        bool            // this server may still bootstrap a cluster
-	onHold         bool            // do not bootstrap alone until ReleaseBootstrap is called
-	joining        bool            // despite Config.Bootstrap, because gossip lists a server of a cluster
-	membersChanged bool            // since runBootstrap last ran
-	advertised     roster.Identity // the identity in this server's gossip tags
+	enabled        bool               // this server may still bootstrap a cluster
+	onHold         bool               // do not bootstrap alone until ReleaseBootstrap is called
+	joining        bool               // despite Config.Bootstrap, because gossip lists a server of a cluster
+	membersChanged bool               // since runBootstrap last ran
+	advertised     agenttags.Identity // the identity in this server's gossip tags
 	cluster        raft.ClusterID
 	blockedBy      string      // why gossip keeps this server out of any cluster
 	peers          []raft.Peer // the initial configuration, while this server is a candidate
@@ -104,7 +104,7 @@ func (s *Server) initialVoters() (_ []raft.Peer, existingMember string) {
 	}
 	var sameExpect, noExpect []raft.Peer // servers with the same Expect, and servers without one
 	for _, m := range s.Pool.Members() {
-		a := roster.ParseAgent(m)
+		a := agenttags.ParseAgent(m)
 		if m.State.Gone() || !a.Server || a.Datacenter != s.cfg.Datacenter {
 			continue
 		}
@@ -141,7 +141,7 @@ func (s *Server) initialVoters() (_ []raft.Peer, existingMember string) {
 func (s *Server) failedClusterReason() string {
 	var names, commands []string
 	for _, m := range s.Pool.Members() {
-		switch a := roster.ParseAgent(m); {
+		switch a := agenttags.ParseAgent(m); {
 		case m.State.Gone() || !a.Server || a.Datacenter != s.cfg.Datacenter || a.Cluster == 0:
 		case m.State.Live():
 			return ""

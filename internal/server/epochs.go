@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"praetor/internal/agenttags"
 	"praetor/internal/lib/shell"
-	"praetor/internal/roster"
 	"praetor/internal/state"
 	"praetor/raft"
 	"praetor/swim"
@@ -102,7 +102,7 @@ func (s *Server) updateEpochs(now time.Duration) {
 	e.voters = s.raft.Config().Voters
 	e.stale, e.basis, e.voter, e.other = false, basis, epochReport{}, epochReport{}
 	for _, m := range s.Pool.Members() {
-		a, id := roster.ParseAgent(m), raft.NodeID(m.ID)
+		a, id := agenttags.ParseAgent(m), raft.NodeID(m.ID)
 		report := epochReport{a.Epoch, m.Name, a.Server}
 		switch {
 		case a.Cluster != s.raft.Cluster() || a.Epoch <= own || !m.State.Live():
@@ -125,12 +125,12 @@ func (s *Server) updateEpochs(now time.Duration) {
 func (s *Server) mayHaveRecovered(id raft.NodeID) bool {
 	m, known := s.memberOf(id)
 	return id != s.cfg.ID && s.epochs.hasVoter(func(p raft.Peer) bool { return p.ID == id }) &&
-		!(known && m.State.Live() && roster.ParseAgent(m).Identity == s.identity())
+		!(known && m.State.Live() && agenttags.ParseAgent(m).Identity == s.identity())
 }
 
 // isStranger reports whether a member belongs to another cluster, or to a later epoch of this one.
 func (s *Server) isStranger(m swim.Member) bool {
-	a := roster.ParseAgent(m)
+	a := agenttags.ParseAgent(m)
 	return a.Cluster != 0 && (a.Cluster != s.raft.Cluster() || a.Epoch > s.raft.Term().Epoch())
 }
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/internal/state"
 	"praetor/raft"
 )
@@ -171,7 +171,7 @@ func (s *Server) nextToRemove(h Health) raft.NodeID {
 func (s *Server) anyServer() raft.NodeID {
 	var ids []raft.NodeID
 	for _, m := range s.Pool.Members() {
-		if a := roster.ParseAgent(m); a.Server && m.State.Live() && a.Cluster == s.raft.Cluster() && m.ID != string(s.cfg.ID) {
+		if a := agenttags.ParseAgent(m); a.Server && m.State.Live() && a.Cluster == s.raft.Cluster() && m.ID != string(s.cfg.ID) {
 			ids = append(ids, raft.NodeID(m.ID))
 		}
 	}

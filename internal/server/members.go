@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/internal/state"
 	"praetor/raft"
 	"praetor/swim"
@@ -14,31 +14,31 @@ import (
 
 // tags returns the gossip tags of this server.
 func (s *Server) tags() map[string]string {
-	t := roster.ServerTags(s.cfg.Datacenter, s.cfg.Build, int(s.cfg.Addr.Port()))
+	t := agenttags.ServerTags(s.cfg.Datacenter, s.cfg.Build, int(s.cfg.Addr.Port()))
 	if s.cfg.Level > state.FirstLevel {
-		t[roster.TagLevel] = strconv.Itoa(int(s.cfg.Level))
+		t[agenttags.TagLevel] = strconv.Itoa(int(s.cfg.Level))
 	}
 	if s.cfg.History.Disabled {
-		t[roster.TagNoHistory] = "1"
+		t[agenttags.TagNoHistory] = "1"
 	}
 	if s.cfg.Bootstrap && !s.boot.joining {
-		t[roster.TagBootstrap] = "1"
+		t[agenttags.TagBootstrap] = "1"
 	}
 	if s.cfg.Expect > 0 {
-		t[roster.TagExpect] = strconv.Itoa(s.cfg.Expect)
+		t[agenttags.TagExpect] = strconv.Itoa(s.cfg.Expect)
 	}
 	maps.Copy(t, s.cfg.Tags)
 	s.identity().SetTags(t)
-	roster.SetModeTags(t, s.security.Mode)
+	agenttags.SetModeTags(t, s.security.Mode)
 	return t
 }
 
 // identity returns the cluster and the epoch of this server's log.
-func (s *Server) identity() roster.Identity {
+func (s *Server) identity() agenttags.Identity {
 	if !s.inCluster() {
-		return roster.Identity{}
+		return agenttags.Identity{}
 	}
-	return roster.Identity{Cluster: s.raft.Cluster(), Epoch: s.raft.Epoch()}
+	return agenttags.Identity{Cluster: s.raft.Cluster(), Epoch: s.raft.Epoch()}
 }
 
 // SetTags replaces Config.Tags. The caller must not modify tags afterward.
@@ -113,7 +113,7 @@ func (s *Server) nameOf(id raft.NodeID) string {
 // in the pool too, it returns the original while that is alive.
 func (s *Server) memberOf(id raft.NodeID) (swim.Member, bool) {
 	m, known := s.Pool.MemberByID(string(id))
-	if m.Tags[roster.TagEpoch] != "" && s.isStranger(m) {
+	if m.Tags[agenttags.TagEpoch] != "" && s.isStranger(m) {
 		for _, original := range s.Pool.Members() {
 			if original.ID == m.ID && original.State.Live() && !s.isStranger(original) {
 				return original, true
@@ -133,12 +133,12 @@ func (s *Server) memberChanged(e swim.Event) {
 	s.recordReaped(e)
 	s.membersChanged = true
 	// Scan the members only if some report is, or may become, later than the log's epoch.
-	s.epochs.stale = s.epochs.stale || max(roster.ParseAgent(e.Member).Epoch, s.epochs.latest().epoch) > s.raft.Epoch()
-	if a := roster.ParseAgent(e.Member); a.Server && a.Addr.IsValid() {
+	s.epochs.stale = s.epochs.stale || max(agenttags.ParseAgent(e.Member).Epoch, s.epochs.latest().epoch) > s.raft.Epoch()
+	if a := agenttags.ParseAgent(e.Member); a.Server && a.Addr.IsValid() {
 		id := raft.NodeID(e.Member.ID)
 		d.serversChanged, s.security.stale = true, true
 		if m, ok := s.memberOf(id); ok { // e may refer to the old name of a renamed server
-			a = roster.ParseAgent(m)
+			a = agenttags.ParseAgent(m)
 		}
 		d.addrs[id] = a.Addr
 		if e.Kind == swim.Failed || e.Kind == swim.Departed {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/swim"
 )
 
@@ -137,7 +137,7 @@ func TestServerTurnedClientIsRemovedAndCanRejoin(t *testing.T) {
 	f := g.follower()
 	client := g.restart(f)
 	client.noServerPort = true
-	if err := client.Pool.SetTags(g.now, roster.ClientTags("dc1", "test")); err != nil {
+	if err := client.Pool.SetTags(g.now, agenttags.ClientTags("dc1", "test")); err != nil {
 		t.Fatal(err)
 	}
 	g.waitVoter(f, false, 5*time.Second)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/internal/state"
 	"praetor/raft"
 	"praetor/swim"
@@ -170,7 +170,7 @@ func (s *Server) reconcileAlive(now time.Duration, m swim.Member, node *catalog.
 			return cmd
 		}
 	}
-	a := roster.ParseAgent(m)
+	a := agenttags.ParseAgent(m)
 	want := catalog.Registration{
 		Node: catalog.Node{
 			ID: m.ID, Node: m.Name, Address: m.Addr.Addr().String(), Datacenter: s.cfg.Datacenter,

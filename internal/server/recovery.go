@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"praetor/internal/agenttags"
 	"praetor/internal/lib/wire"
-	"praetor/internal/roster"
 	"praetor/raft"
 )
 
@@ -197,7 +197,7 @@ func (s *Server) serversToSurvey() (ids []raft.NodeID) {
 		ids = append(ids, p.ID)
 	}
 	for _, m := range s.Pool.Members() {
-		if a := roster.ParseAgent(m); a.Server && a.Cluster == s.raft.Cluster() {
+		if a := agenttags.ParseAgent(m); a.Server && a.Cluster == s.raft.Cluster() {
 			ids = append(ids, raft.NodeID(m.ID))
 		}
 	}
@@ -223,7 +223,7 @@ func (s *Server) decideRecovery(now time.Duration, others []raft.NodeID) {
 	r.blockedBy = ""
 	wait, maxEpoch := s.startupElectionWait(), s.knownEpoch()
 	for _, m := range s.Pool.Members() { // a failed server may return with its epoch
-		if a := roster.ParseAgent(m); a.Cluster == s.raft.Cluster() {
+		if a := agenttags.ParseAgent(m); a.Cluster == s.raft.Cluster() {
 			maxEpoch = max(maxEpoch, a.Epoch)
 		}
 	}
@@ -324,7 +324,7 @@ func (s *Server) endRecovery(outcome RecoveryOutcome) { s.recovery, s.out.Recove
 // have known about when requesting this one.
 func (s *Server) recoveredServers() (names []string) {
 	for _, m := range s.Pool.Members() {
-		a := roster.ParseAgent(m)
+		a := agenttags.ParseAgent(m)
 		if a.Server && a.Cluster == s.raft.Cluster() && a.Epoch > s.raft.Epoch() && !m.State.Gone() &&
 			(m.State.Live() || s.cfg.Recovery.RequestedUnix <= a.Epoch.Unix()) {
 			names = append(names, m.Name)

@@ -6,8 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/internal/security"
+	"praetor/internal/serverlist"
 	"praetor/internal/state"
 	"praetor/raft"
 	"praetor/swim"
@@ -43,7 +44,7 @@ func (s *Server) updateSecurity(now time.Duration) {
 	old := sec.Record
 	if sec.startedEmpty && sec.inputs.config.Index == 0 && s.inCluster() {
 		// The mode so far may be that of another cluster, which this server has merely seen.
-		sec.Record = security.Record{Mode: roster.FollowMode(0, s.Pool.Members(), s.cfg.Datacenter, s.identity())}
+		sec.Record = security.Record{Mode: serverlist.FollowMode(0, s.Pool.Members(), s.cfg.Datacenter, s.identity())}
 	}
 	sec.stale, sec.inputs = false, inputs
 	if s.inCluster() {
@@ -52,7 +53,7 @@ func (s *Server) updateSecurity(now time.Duration) {
 			HasTokens: inputs.hasTokens, StartedEmpty: sec.startedEmpty,
 		})
 	} else {
-		sec.Mode = roster.FollowMode(sec.Mode, s.Pool.Members(), s.cfg.Datacenter, roster.Identity{})
+		sec.Mode = serverlist.FollowMode(sec.Mode, s.Pool.Members(), s.cfg.Datacenter, agenttags.Identity{})
 	}
 	if sec.Equal(old) {
 		return
@@ -69,8 +70,8 @@ func (s *Server) votersSecurity() (voters []security.Member) {
 	for _, p := range s.raft.Config().Voters {
 		voter := security.Member{ID: string(p.ID)}
 		if m, ok := s.memberOf(p.ID); ok && !s.isStranger(m) {
-			voter = roster.ParseSecurity(m)
-			voter.HasMode = voter.HasMode && roster.ParseAgent(m).Cluster != 0 // otherwise it is a hint
+			voter = agenttags.ParseSecurity(m)
+			voter.HasMode = voter.HasMode && agenttags.ParseAgent(m).Cluster != 0 // otherwise it is a hint
 		}
 		voters = append(voters, voter)
 	}
@@ -95,7 +96,7 @@ func (s *Server) recordSecurity(now time.Duration) {
 
 // securityMismatch returns why a new server's settings keep it out of a cluster, or "".
 func securityMismatch(cluster security.Record, m swim.Member) string {
-	switch newcomer := roster.ParseSecurity(m); {
+	switch newcomer := agenttags.ParseSecurity(m); {
 	case !newcomer.HasSettings || cluster.Admits(newcomer.Settings):
 		return ""
 	case newcomer.Settings.Mode.Has(security.Deny):
@@ -109,10 +110,10 @@ func securityMismatch(cluster security.Record, m swim.Member) string {
 // keptOutReason returns why a cluster in the gossip pool will not add this server, which is in
 // none, or "". The leader decides, but the operator looks at the new server's log.
 func (s *Server) keptOutReason() string {
-	cluster := security.Record{Mode: roster.FollowMode(0, s.Pool.Members(), s.cfg.Datacenter, roster.Identity{})}
+	cluster := security.Record{Mode: serverlist.FollowMode(0, s.Pool.Members(), s.cfg.Datacenter, agenttags.Identity{})}
 	var names []string
 	for _, m := range s.Pool.Members() {
-		if a, sec := roster.ParseAgent(m), roster.ParseSecurity(m); a.Server && a.Cluster != 0 && sec.Live && sec.HasSettings {
+		if a, sec := agenttags.ParseAgent(m), agenttags.ParseSecurity(m); a.Server && a.Cluster != 0 && sec.Live && sec.HasSettings {
 			cluster.Voters = append(cluster.Voters, security.Voter{ID: m.ID, Settings: sec.Settings})
 			names = append(names, m.Name)
 		}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/internal/security"
 	"praetor/internal/state"
 )
@@ -19,7 +19,7 @@ var (
 func withSettings(s security.Settings, more ...func(*Config)) func(int, *Config) {
 	return func(_ int, c *Config) {
 		c.Expect, c.Tags = 3, map[string]string{}
-		roster.SetSecurityTags(c.Tags, s)
+		agenttags.SetSecurityTags(c.Tags, s)
 		for _, f := range more {
 			f(c)
 		}

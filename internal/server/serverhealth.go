@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"praetor/internal/agenttags"
 	"praetor/internal/lib/wire"
-	"praetor/internal/roster"
 	"praetor/raft"
 	"praetor/swim"
 )
@@ -150,12 +150,12 @@ func (s *Server) gossipHealth(p raft.Peer) ServerHealth {
 	if !ok {
 		return h
 	}
-	h.Name, h.Version = m.Name, roster.ParseAgent(m).Build
+	h.Name, h.Version = m.Name, agenttags.ParseAgent(m).Build
 	if a := s.addrOf(p.ID); a.IsValid() {
 		h.Address = a.String()
 	}
 	switch {
-	case m.State.Gone(), m.State.Live() && !roster.ParseAgent(m).Server: // a server that became a client counts as having left
+	case m.State.Gone(), m.State.Live() && !agenttags.ParseAgent(m).Server: // a server that became a client counts as having left
 		h.Gossip = "left"
 	case m.State == swim.Dead:
 		h.Gossip = "failed"

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/internal/state"
 	"praetor/raft"
 	"praetor/swim"
@@ -35,11 +35,11 @@ type Status struct {
 	Leader  raft.NodeID // "" if none is known
 	Address string      // the leader's server port; "" if none is known
 	// LeaderSince is when this server learned of Leader.
-	LeaderSince     time.Duration
-	Term            raft.Term
-	Role            raft.Role
-	roster.Identity // Cluster is 0 until this server joins a cluster
-	Config          raft.Configuration
+	LeaderSince        time.Duration
+	Term               raft.Term
+	Role               raft.Role
+	agenttags.Identity // Cluster is 0 until this server joins a cluster
+	Config             raft.Configuration
 	// ConfigIndex is the log index of Config, which is committed once Commit has
 	// reached it.
 	ConfigIndex raft.Index

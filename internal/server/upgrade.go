@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/internal/state"
 	"praetor/raft"
 )
@@ -17,7 +17,7 @@ func (s *Server) levelOfServer(id raft.NodeID) state.Level {
 		return s.cfg.Level
 	}
 	if m, ok := s.memberOf(id); ok {
-		return roster.ParseAgent(m).Level
+		return agenttags.ParseAgent(m).Level
 	}
 	return state.FirstLevel
 }
@@ -25,7 +25,7 @@ func (s *Server) levelOfServer(id raft.NodeID) state.Level {
 // isBelowLevel reports whether a server advertises a level below the given one in gossip.
 func (s *Server) isBelowLevel(id raft.NodeID, level state.Level) bool {
 	m, known := s.memberOf(id)
-	return known && roster.ParseAgent(m).Level < level
+	return known && agenttags.ParseAgent(m).Level < level
 }
 
 // lowestLevelServer returns the server in the configuration with the lowest command
@@ -69,14 +69,14 @@ func (s *Server) supports(level state.Level) bool {
 func (s *Server) levelBlocker(level state.Level) string {
 	expect := s.cfg.Expect
 	for _, m := range s.Pool.Members() {
-		if m.Tags[roster.TagRole] != roster.RoleServer || m.State.Gone() {
+		if m.Tags[agenttags.TagRole] != agenttags.RoleServer || m.State.Gone() {
 			continue
 		}
-		switch a := roster.ParseAgent(m); {
+		switch a := agenttags.ParseAgent(m); {
 		case a.Datacenter != s.cfg.Datacenter || s.isStranger(m):
 		case a.Level < level:
 			return fmt.Sprintf("%s runs version %s, which does not support it: upgrade that server, or use 'praetor force-leave' if it is gone", m.Name, a.Build)
-		case m.Tags[roster.TagNoHistory] != "":
+		case m.Tags[agenttags.TagNoHistory] != "":
 			return fmt.Sprintf("it is disabled in the configuration of %s", m.Name)
 		default:
 			expect = max(expect, a.Expect)
@@ -103,7 +103,7 @@ func (s *Server) checkLevel(cmds ...[]byte) error {
 	if !known {
 		return fmt.Errorf("this command requires all servers to support level %d, but server %s is in the Raft configuration and not in the gossip pool: start it, or remove it with 'praetor operator raft remove-peer -id=%s'", need, id, id)
 	}
-	return fmt.Errorf("this command requires all servers to support level %d, but %s runs version %s, which supports only level %d: upgrade it and try again", need, m.Name, roster.ParseAgent(m).Build, level)
+	return fmt.Errorf("this command requires all servers to support level %d, but %s runs version %s, which supports only level %d: upgrade it and try again", need, m.Name, agenttags.ParseAgent(m).Build, level)
 }
 
 // proposeCommands proposes either all of the commands or none. Every command that this
@@ -132,6 +132,6 @@ func (s *Server) proposeAs(now time.Duration, accessor string, cmds [][]byte) (r
 
 // tooOldToJoin reports whether the log contains, or may contain, commands that a server
 // does not support.
-func (s *Server) tooOldToJoin(a roster.Agent) bool {
+func (s *Server) tooOldToJoin(a agenttags.Agent) bool {
 	return a.Level < max(s.machine.View.Level, s.duties.proposedLevel)
 }

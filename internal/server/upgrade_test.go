@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/internal/state"
 	"praetor/kv"
 	"praetor/raft"
@@ -131,7 +131,7 @@ func TestOldServerIsNotAddedWhileNewerCommandIsUncommitted(t *testing.T) {
 	if _, _, err := l.proposeCommands(g.now, setCommandAtLevel(2, "a")); err != nil {
 		t.Fatal(err)
 	}
-	if old := (roster.Agent{Level: 1}); l.View().Level != 0 || !l.tooOldToJoin(old) {
+	if old := (agenttags.Agent{Level: 1}); l.View().Level != 0 || !l.tooOldToJoin(old) {
 		t.Errorf("want tooOldToJoin to be true at applied level 0; applied level = %d", l.View().Level)
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/raft"
 	"praetor/swim"
 )
@@ -20,7 +20,7 @@ import (
 // the name.
 func (d *Directory) CheckAdmission(newMembers, members []swim.Member) (err error) {
 	for i, n := range newMembers {
-		a := roster.ParseAgent(n)
+		a := agenttags.ParseAgent(n)
 		dc := d.datacenters[strings.ToLower(a.Datacenter)]
 		holder := findRivalMember(a, members)
 		var cause error
@@ -33,7 +33,7 @@ func (d *Directory) CheckAdmission(newMembers, members []swim.Member) (err error
 			// The joining node's pool already has another cluster with our name. Unless
 			// the name is bound to our cluster, record that ours is the rejected one.
 			if i > 0 && dc.Cluster != d.Self.Cluster {
-				d.rejection = &NameTakenError{d.localDC, roster.ParseAgent(newMembers[0]).Datacenter, a.Cluster, d.Self.Cluster}
+				d.rejection = &NameTakenError{d.localDC, agenttags.ParseAgent(newMembers[0]).Datacenter, a.Cluster, d.Self.Cluster}
 			}
 		case !a.HasClusterTag: // a server running the first release
 			continue
@@ -42,7 +42,7 @@ func (d *Directory) CheckAdmission(newMembers, members []swim.Member) (err error
 		case dc != nil && dc.Cluster != 0:
 			cause = d.CheckCaller(a.Datacenter, a.Cluster)
 		case holder != nil && a.Cluster != 0:
-			cause = &NameTakenError{a.Datacenter, d.localDC, roster.ParseAgent(*holder).Cluster, a.Cluster}
+			cause = &NameTakenError{a.Datacenter, d.localDC, agenttags.ParseAgent(*holder).Cluster, a.Cluster}
 		}
 		if cause == nil {
 			continue
@@ -75,9 +75,9 @@ func (e *NameTakenError) Error() string {
 // findRivalMember returns a live member of a's datacenter that belongs to another
 // cluster. It returns nil if there is none, or if a's own cluster also has a live
 // member.
-func findRivalMember(a roster.Agent, members []swim.Member) (found *swim.Member) {
+func findRivalMember(a agenttags.Agent, members []swim.Member) (found *swim.Member) {
 	for i, m := range members {
-		b := roster.ParseAgent(m)
+		b := agenttags.ParseAgent(m)
 		switch {
 		case !m.State.Live() || b.Cluster == 0 || !strings.EqualFold(a.Datacenter, b.Datacenter):
 		case b.Cluster == a.Cluster:

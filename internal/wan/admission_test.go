@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/swim"
 )
 
@@ -23,7 +23,7 @@ func parseMembers(t *testing.T, text string) (members []swim.Member) {
 		}
 		m := wanMember(n, dc, map[bool]swim.State{true: swim.Dead}[dead])
 		if cluster != "" {
-			m.Tags[roster.TagCluster] = cluster
+			m.Tags[agenttags.TagCluster] = cluster
 		}
 		members = append(members, m)
 	}

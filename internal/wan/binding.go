@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/raft"
 	"praetor/swim"
 )
@@ -16,7 +16,7 @@ import (
 // servers: only [Directory.Accept] reassigns the name.
 type Binding struct {
 	Name string
-	roster.Identity
+	agenttags.Identity
 	Version uint64 // number of times an operator has accepted a cluster for this name
 	Since   int64  // when another datacenter first saw the cluster, in Unix milliseconds
 
@@ -31,7 +31,7 @@ type Server struct {
 	Addr   netip.AddrPort // address of the server port
 }
 
-func serverOf(m swim.Member) Server { return Server{m.Name, m.Addr, roster.ParseAgent(m).Addr} }
+func serverOf(m swim.Member) Server { return Server{m.Name, m.Addr, agenttags.ParseAgent(m).Addr} }
 
 // supersedes reports whether b takes precedence over another binding for the same name.
 // The higher version wins, then the earlier Since, then the lower cluster ID.
@@ -108,16 +108,16 @@ func (d *Directory) UnboundNames() (names []string) {
 // free until an operator accepts one.
 func (d *Directory) Bind(name string, unixMilli int64) {
 	dc := d.getOrAdd(name)
-	var found roster.Identity
+	var found agenttags.Identity
 	// Find the cluster that uses the name, preferring live members to failed ones.
 	for _, m := range d.members {
-		if a := roster.ParseAgent(m); dc.hasName(a.Datacenter) && a.Cluster != 0 && !m.State.Gone() && (found.Cluster == 0 || m.State.Live()) {
+		if a := agenttags.ParseAgent(m); dc.hasName(a.Datacenter) && a.Cluster != 0 && !m.State.Gone() && (found.Cluster == 0 || m.State.Live()) {
 			found = a.Identity
 		}
 	}
 	isRival := func(k Candidate) bool { return k.Cluster != found.Cluster }
 	if dc.Cluster == 0 && found.Cluster != 0 && !slices.ContainsFunc(d.Candidates(name), isRival) {
-		dc.rebind(Binding{Name: dc.Name, Identity: roster.Identity{Cluster: found.Cluster}, Since: unixMilli})
+		dc.rebind(Binding{Name: dc.Name, Identity: agenttags.Identity{Cluster: found.Cluster}, Since: unixMilli})
 		d.refresh()
 	}
 }
@@ -132,7 +132,7 @@ func (d *Directory) Accept(name string, candidate Candidate, unixMilli int64) {
 // Identity returns the identity that a request to a datacenter must carry. It is zero
 // if the servers do not advertise their cluster. The result points into the directory,
 // so it reflects later changes to the binding.
-func (d *Directory) Identity(name string) *roster.Identity { return &d.getOrAdd(name).Identity }
+func (d *Directory) Identity(name string) *agenttags.Identity { return &d.getOrAdd(name).Identity }
 
 // AbsentServers returns the stored servers of datacenters that are missing from gossip,
 // for example after a restart. They are returned as failed members.

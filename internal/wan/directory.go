@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"praetor/internal/driver/forward"
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
+	"praetor/internal/iopolicy/forward"
 	"praetor/raft"
 	"praetor/swim"
 )
@@ -20,7 +20,7 @@ import (
 // Directory holds a server's view of all datacenters. Create one with [New].
 type Directory struct {
 	// Self is the identity of this server's cluster. The driver keeps it current.
-	Self roster.Identity
+	Self agenttags.Identity
 	// Joining is set by the driver while there may be datacenters that this server has
 	// not discovered yet.
 	Joining bool
@@ -89,13 +89,13 @@ func (d *Directory) sortedDatacenters() (all []*datacenter) {
 // round-trip time to a member, or 0 if it has not been measured.
 func (d *Directory) Update(members []swim.Member, rtt func(member string) time.Duration) {
 	d.members = slices.DeleteFunc(slices.Clone(members), func(m swim.Member) bool {
-		a := roster.ParseAgent(m)
+		a := agenttags.ParseAgent(m)
 		return !a.Server || a.Datacenter == ""
 	})
 	slices.SortStableFunc(d.members, func(a, b swim.Member) int { return cmp.Compare(d.rank(a.Name), d.rank(b.Name)) })
 	rtts := map[*datacenter][]time.Duration{}
 	for _, m := range d.members {
-		dc := d.getOrAdd(roster.ParseAgent(m).Datacenter)
+		dc := d.getOrAdd(agenttags.ParseAgent(m).Datacenter)
 		if t := rtt(m.Name); t > 0 && !m.State.Gone() {
 			rtts[dc] = append(rtts[dc], t)
 		}
@@ -124,7 +124,7 @@ func (d *Directory) SetLeftPool(left bool) {
 func (d *Directory) refresh() {
 	members := map[*datacenter][]swim.Member{}
 	for _, m := range d.members {
-		dc := d.getOrAdd(roster.ParseAgent(m).Datacenter)
+		dc := d.getOrAdd(agenttags.ParseAgent(m).Datacenter)
 		members[dc] = append(members[dc], m)
 	}
 	for _, dc := range d.sortedDatacenters() {
@@ -146,7 +146,7 @@ func (d *Directory) refreshDatacenter(dc *datacenter, members []swim.Member) {
 	inGossip := false
 	dc.unbound = false
 	for _, m := range members {
-		a := roster.ParseAgent(m)
+		a := agenttags.ParseAgent(m)
 		// A first-release server advertises no cluster. It counts as bound unless an
 		// operator has accepted a cluster for the name.
 		bound := dc.Cluster != 0 && a.Cluster == dc.Cluster || !a.HasClusterTag && dc.Version == 0
@@ -218,7 +218,7 @@ func (e *NoPathError) Error() string {
 func MissingServers(datacenter string, lan, wan []swim.Member, defaultPort uint16) map[string]netip.AddrPort {
 	missing := map[string]netip.AddrPort{}
 	for _, m := range lan {
-		if a := roster.ParseAgent(m); a.Server && m.State == swim.Alive {
+		if a := agenttags.ParseAgent(m); a.Server && m.State == swim.Alive {
 			missing[m.Name+"."+datacenter] = netip.AddrPortFrom(m.Addr.Addr(), cmp.Or(a.PortWAN, defaultPort))
 		}
 	}

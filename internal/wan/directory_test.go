@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/raft"
 	"praetor/swim"
 )
@@ -19,7 +19,7 @@ func wanMember(n int, dc string, state swim.State) swim.Member {
 	return swim.Member{
 		Name: fmt.Sprintf("s%d.%s", n, dc), State: state,
 		Addr: netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, byte(n)}), 8302),
-		Tags: roster.ServerTags(dc, "1", 8300),
+		Tags: agenttags.ServerTags(dc, "1", 8300),
 	}
 }
 
@@ -104,7 +104,7 @@ func TestMissingReturnsServersNotInWANPool(t *testing.T) {
 		lan[i].Name = fmt.Sprint("s", i+1)
 	}
 	lan = append(lan, lan[1])
-	lan[3].Name, lan[3].Tags = "s4", map[string]string{roster.TagRole: roster.RoleServer, roster.TagPortWAN: "9302"}
+	lan[3].Name, lan[3].Tags = "s4", map[string]string{agenttags.TagRole: agenttags.RoleServer, agenttags.TagPortWAN: "9302"}
 	missing := MissingServers("dc1", lan, []swim.Member{wanMember(1, "dc1", swim.Alive), wanMember(4, "dc2", swim.Alive)}, 8302)
 	ip := netip.AddrFrom4([4]byte{127, 0, 0, 2})
 	if len(missing) != 2 || missing["s2.dc1"] != netip.AddrPortFrom(ip, 8302) || missing["s4.dc1"] != netip.AddrPortFrom(ip, 9302) {
@@ -116,7 +116,7 @@ func TestLaterEpochReplacesADatacenterOnlyAfterARecovery(t *testing.T) {
 	const epoch = 9
 	server := func(n int, state swim.State, e raft.Epoch) swim.Member {
 		m := wanMember(n, "dc2", state)
-		roster.Identity{Cluster: 7, Epoch: e}.SetTags(m.Tags)
+		agenttags.Identity{Cluster: 7, Epoch: e}.SetTags(m.Tags)
 		return m
 	}
 	s4, s5, s6, stranger := server(4, swim.Alive, 0), server(5, swim.Alive, 0), server(6, swim.Alive, 0), server(8, swim.Alive, epoch)
@@ -130,10 +130,10 @@ func TestLaterEpochReplacesADatacenterOnlyAfterARecovery(t *testing.T) {
 	} {
 		d := New("dc1", "a")
 		d.Self.Cluster = 1
-		d.Load([]Binding{{Name: "dc2", Identity: roster.Identity{Cluster: 7}}})
+		d.Load([]Binding{{Name: "dc2", Identity: agenttags.Identity{Cluster: 7}}})
 		d.Update([]swim.Member{s4, s5, s6}, noRTT)
 		d.Update(c.members, noRTT)
-		d.Receive(Message{Datacenter: "dc2", Identity: roster.Identity{Cluster: 7, Epoch: epoch}})
+		d.Receive(Message{Datacenter: "dc2", Identity: agenttags.Identity{Cluster: 7, Epoch: epoch}})
 		if got := d.Identity("dc2").Epoch == epoch; got != c.follows || !got && slices.Contains(routeOrder(t, d, "dc2"), 8) {
 			t.Errorf("%s: follows the epoch: %t, with the servers %v", name, got, routeOrder(t, d, "dc2"))
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/raft"
 	"praetor/swim"
 )
@@ -15,7 +15,7 @@ import (
 // each other a Message.
 type Message struct {
 	Datacenter string
-	roster.Identity
+	agenttags.Identity
 	Servers    []Server // the live servers of the sender's cluster
 	Joining    bool     // see Directory.Joining
 	Bindings   []Binding
@@ -25,18 +25,18 @@ type Message struct {
 // A Peer is a server in another datacenter, whether or not its cluster is accepted.
 type Peer struct {
 	Datacenter string
-	roster.Identity
+	agenttags.Identity
 	Server
 }
 
 func peerOf(m swim.Member) Peer {
-	a := roster.ParseAgent(m)
+	a := agenttags.ParseAgent(m)
 	return Peer{a.Datacenter, a.Identity, serverOf(m)}
 }
 
 // toFailedMember returns the peer as a failed gossip member.
 func (p Peer) toFailedMember() swim.Member {
-	tags := roster.ServerTags(p.Datacenter, "", int(p.Addr.Port()))
+	tags := agenttags.ServerTags(p.Datacenter, "", int(p.Addr.Port()))
 	p.SetTags(tags)
 	return swim.Member{Name: p.Name, Addr: p.Gossip, Tags: tags, State: swim.Dead}
 }
@@ -56,12 +56,12 @@ const maxSightings = 256
 
 // A Candidate is a running cluster that claims a name that is not bound to it.
 type Candidate struct {
-	roster.Identity
+	agenttags.Identity
 	Servers []Server
 }
 
 // accepts reports whether the binding for name accepts id.
-func (d *Directory) accepts(name string, id roster.Identity) bool {
+func (d *Directory) accepts(name string, id agenttags.Identity) bool {
 	dc := d.datacenters[strings.ToLower(name)]
 	return dc != nil && dc.Cluster != 0 && dc.Accepts(id)
 }
@@ -82,7 +82,7 @@ func (d *Directory) addSighting(p Peer, responded bool) bool {
 // unknown, so the next round of exchanges contacts it on holder's server port.
 func (d *Directory) RecordConflict(addr netip.AddrPort, holder swim.Member) {
 	p := peerOf(holder)
-	p.Identity = roster.Identity{Cluster: UnknownCluster}
+	p.Identity = agenttags.Identity{Cluster: UnknownCluster}
 	p.Gossip, p.Addr = addr, netip.AddrPortFrom(addr.Addr(), p.Addr.Port())
 	d.newCandidate = d.addSighting(p, false) || d.newCandidate
 }
@@ -223,7 +223,7 @@ func (d *Directory) isDrill(dc *datacenter, epoch raft.Epoch) bool {
 	}
 	live := 0
 	for _, m := range d.members {
-		switch a := roster.ParseAgent(m); {
+		switch a := agenttags.ParseAgent(m); {
 		case !slices.Contains(dc.Servers, serverOf(m)):
 		case a.Epoch == epoch:
 			return false

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"praetor/internal/driver/forward"
+	"praetor/internal/iopolicy/forward"
 )
 
 // Route returns the servers of a datacenter. from is the datacenter that forwarded the

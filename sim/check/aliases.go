@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"praetor/catalog"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 var ruleAlias = NewRule("an alias check mirrors its target", "Consul, alias checks",
@@ -21,7 +21,7 @@ func (c *aliasChecker) Sampled(a Agent) {
 			continue
 		}
 		target, want := chk.Definition.Probe.Target, catalog.Critical
-		if target == "" || slices.ContainsFunc(a.Services(), func(s local.ServiceState) bool { return s.Service.ID == target }) {
+		if target == "" || slices.ContainsFunc(a.Services(), func(s localcatalog.ServiceState) bool { return s.Service.ID == target }) {
 			want = catalog.Passing
 		}
 		for _, other := range checks {
@@ -35,10 +35,12 @@ func (c *aliasChecker) Sampled(a Agent) {
 	}
 }
 
-func isAlias(chk local.CheckState) bool { return chk.Definition.Probe.Kind == local.KindAlias }
+func isAlias(chk localcatalog.CheckState) bool {
+	return chk.Definition.Probe.Kind == localcatalog.KindAlias
+}
 
 // affectsInstance reports whether a check contributes to the health of an instance.
-func affectsInstance(chk local.CheckState, instance string) bool {
+func affectsInstance(chk localcatalog.CheckState, instance string) bool {
 	return chk.Check.ServiceID == "" || chk.Check.ServiceID == instance
 }
 
@@ -46,5 +48,7 @@ func affectsInstance(chk local.CheckState, instance string) bool {
 // so, the instance may be reported critical even though it is healthy itself.
 func (i *Instance) hasAliasCheck() bool {
 	a := i.Host.Agent()
-	return a != nil && slices.ContainsFunc(a.Checks(), func(chk local.CheckState) bool { return isAlias(chk) && affectsInstance(chk, i.Definition.Spec.ID) })
+	return a != nil && slices.ContainsFunc(a.Checks(), func(chk localcatalog.CheckState) bool {
+		return isAlias(chk) && affectsInstance(chk, i.Definition.Spec.ID)
+	})
 }

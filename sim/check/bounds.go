@@ -3,7 +3,7 @@ package check
 import (
 	"time"
 
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 // Time limits for liveness guarantees. They count from the end of the faults, and each
@@ -62,7 +62,7 @@ const (
 
 // boundStatus returns how long a health check may take to reach the correct status: its
 // TTL, or as many runs as its thresholds require.
-func boundStatus(c *local.Check) time.Duration {
+func boundStatus(c *localcatalog.Check) time.Duration {
 	runs := max(1, c.Policy.SuccessBeforePassing, c.Policy.FailuresBeforeCritical)
 	return FirstRun + c.Probe.TTL + time.Duration(runs)*c.Probe.Interval
 }

@@ -9,7 +9,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/dns"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 	"praetor/internal/state"
 )
 
@@ -200,9 +200,9 @@ func (c *discoveryChecker) availability(i Instance) (since time.Duration, usable
 		return max(i.Since, h.Changed()), false, 0
 	case chk == nil:
 		return since, true, 0
-	case chk.Probe.Kind == local.KindTTL && i.Silent:
+	case chk.Probe.Kind == localcatalog.KindTTL && i.Silent:
 		return since, false, chk.Probe.TTL
-	case chk.Probe.Kind == local.KindTTL:
+	case chk.Probe.Kind == localcatalog.KindTTL:
 		return since, i.Status != catalog.Critical, chk.Probe.TTL / 2
 	case i.Status != catalog.Critical:
 		return since, true, FirstRun + time.Duration(max(1, chk.Policy.SuccessBeforePassing))*chk.Probe.Interval

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/raft"
@@ -117,7 +117,7 @@ func (c *maintenanceChecker) checkVoters(leader Agent, st *server.Status) {
 		case a == nil || a.Server() == nil || m.State != swim.Alive || h.Demoted() || c.disks.clusterOf(a) != 0 && c.disks.clusterOf(a) != st.Cluster:
 		case !st.Config.IsVoter(h.ID()):
 			problem = "is running"
-		case p.Addr != roster.ParseAgent(m).Addr.String():
+		case p.Addr != agenttags.ParseAgent(m).Addr.String():
 			problem = "is at " + m.Addr.Addr().String()
 		case !slices.ContainsFunc(first(leader.Server().View().Catalog.Instances(catalog.ServersService, nil)), func(i catalog.Instance) bool { return i.Node.Node == h.Name() }):
 			problem = "is not an instance of the consul service"

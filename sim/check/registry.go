@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 var (
@@ -73,7 +73,7 @@ func (c *registryChecker) Result(a Agent, id, status string) {
 
 // Registers records that a service is about to be registered, which resets the TTLs of
 // its checks.
-func (c *registryChecker) Registers(a Agent, def local.Service) {
+func (c *registryChecker) Registers(a Agent, def localcatalog.Service) {
 	if c == nil {
 		return
 	}
@@ -85,7 +85,7 @@ func (c *registryChecker) Registers(a Agent, def local.Service) {
 }
 
 // Answered records the servers' response to a call, before the agent receives it.
-func (c *registryChecker) Answered(a Agent, call local.Call, v local.View, err error) {
+func (c *registryChecker) Answered(a Agent, call localcatalog.Call, v localcatalog.View, err error) {
 	if c == nil {
 		return
 	}
@@ -93,9 +93,9 @@ func (c *registryChecker) Answered(a Agent, call local.Call, v local.View, err e
 	switch {
 	case err != nil:
 		return
-	case call.Kind == local.Fetch:
+	case call.Kind == localcatalog.Fetch:
 		clear(inCatalog)
-	case call.Kind == local.Deregister:
+	case call.Kind == localcatalog.Deregister:
 		delete(inCatalog, "service "+call.Deregistration.ServiceID)
 		delete(inCatalog, "check "+call.Deregistration.CheckID)
 	}
@@ -150,7 +150,7 @@ func (c *registryChecker) Changed(a Agent) {
 }
 
 // checkStatus compares a check's status with its results.
-func (c *registryChecker) checkStatus(a Agent, r *checkResults, chk local.CheckState) {
+func (c *registryChecker) checkStatus(a Agent, r *checkResults, chk localcatalog.CheckState) {
 	h, ttl := a.Host(), chk.Definition.Probe.TTL
 	overdue := func(deadline time.Duration) bool { // requires a healthy host, because a pause extends deadlines
 		// The host must have been healthy since before the deadline was set. The factor

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"praetor/catalog"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 var (
@@ -31,7 +31,7 @@ type serviceChecker struct {
 
 // Quiet checks that the leader's catalog matches every running agent, and that each
 // agent matches the actual instances on its host. The agent is the source of truth; see
-// package local.
+// package localcatalog.
 func (c *serviceChecker) Quiet() {
 	for _, leader := range runningServers(c) {
 		if !leader.Server().Status().Leading {
@@ -53,13 +53,13 @@ func (c *serviceChecker) checkAgent(a Agent) {
 	h, checks, agentServices := a.Host(), a.Checks(), a.Services()
 	for _, i := range h.Instances() {
 		id := i.Definition.Spec.ID
-		found := slices.ContainsFunc(agentServices, func(s local.ServiceState) bool { return s.Service.ID == id })
+		found := slices.ContainsFunc(agentServices, func(s localcatalog.ServiceState) bool { return s.Service.ID == id })
 		if found != (i.Registered > 0) {
 			c.Fail(ruleRegistered, hostNames(h), "%s should be registered: %v, but the agent has it: %v", id, i.Registered > 0, found)
 			return
 		}
 		if chk := i.healthCheck(); chk != nil && found {
-			n := slices.IndexFunc(checks, func(s local.CheckState) bool { return s.Definition.ID == chk.ID })
+			n := slices.IndexFunc(checks, func(s localcatalog.CheckState) bool { return s.Definition.ID == chk.ID })
 			if n < 0 || checks[n].Check.Status != i.wantStatus() && !c.Early(ruleStatus, boundStatus(chk)) {
 				c.Fail(ruleStatus, hostNames(h), "%s is %s, but the agent has %v", id, i.wantStatus(), describeChecks(checks))
 				return
@@ -92,14 +92,14 @@ func (c *serviceChecker) checkCatalog(leader, a Agent) {
 func (c *serviceChecker) Reloads(a Agent, services int) func() {
 	split := func() (fromAPI []string, fromFiles int) {
 		for _, s := range a.Services() {
-			if s.Source == local.FromFile {
+			if s.Source == localcatalog.FromFile {
 				fromFiles++
 			} else {
 				fromAPI = append(fromAPI, s.Service.ID)
 			}
 		}
 		for _, chk := range a.Checks() {
-			if chk.Definition.Source == local.FromAPI {
+			if chk.Definition.Source == localcatalog.FromAPI {
 				fromAPI = append(fromAPI, chk.Definition.ID)
 			}
 		}
@@ -118,10 +118,10 @@ func (c *serviceChecker) Reloads(a Agent, services int) func() {
 // health change never causes that, except through deregister_critical_service_after.
 // The service may be registered again before the call is sent, in which case another
 // call follows.
-func (c *serviceChecker) Calls(a Agent, call local.Call) {
+func (c *serviceChecker) Calls(a Agent, call localcatalog.Call) {
 	*c.calls.of(a)++
 	d := call.Deregistration
-	if call.Kind != local.Deregister || d.ServiceID == "" {
+	if call.Kind != localcatalog.Deregister || d.ServiceID == "" {
 		return
 	}
 	for _, i := range a.Host().Instances() {
@@ -134,9 +134,9 @@ func (c *serviceChecker) Calls(a Agent, call local.Call) {
 
 // Called checks that an agent promptly retries a failed catalog write, instead of
 // waiting a minute or two for the next full sync.
-func (c *serviceChecker) Called(a Agent, call local.Call, err error) {
+func (c *serviceChecker) Called(a Agent, call localcatalog.Call, err error) {
 	h, calls := a.Host(), *c.calls.of(a)
-	if call.Kind == local.Fetch || h.Leaving() {
+	if call.Kind == localcatalog.Fetch || h.Leaving() {
 		return
 	}
 	if err != nil {
@@ -195,7 +195,7 @@ func describeCheck(c *catalog.Check) string {
 	return fmt.Sprintf("check %s of %q: %s (%s)", c.CheckID, c.ServiceID, c.Status, strings.Join([]string{c.Name, c.Type, c.Interval, c.Timeout, c.Notes}, "|"))
 }
 
-func describeChecks(cs []local.CheckState) (descs []string) {
+func describeChecks(cs []localcatalog.CheckState) (descs []string) {
 	for _, c := range cs {
 		descs = append(descs, describeCheck(&c.Check))
 	}

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/raft"
@@ -86,8 +86,8 @@ type Agent interface {
 	Gossip() *swim.Config // the agent's gossip settings
 	Ticks() bool          // the current event is a timer
 
-	Services() []local.ServiceState
-	Checks() []local.CheckState
+	Services() []localcatalog.ServiceState
+	Checks() []localcatalog.CheckState
 
 	// Waits reports whether a request to the agent's server is still pending.
 	Waits(server.RequestID) bool
@@ -110,7 +110,7 @@ type Server interface {
 // agent and the catalog report.
 type Instance struct {
 	Host       Host
-	Definition local.Service
+	Definition localcatalog.Service
 	Status     string        // the result that a health check would get
 	Silent     bool          // it has stopped updating its TTL check
 	Since      time.Duration // when its state last changed
@@ -119,7 +119,7 @@ type Instance struct {
 }
 
 // healthCheck returns the definition of the instance's health check, or nil.
-func (i *Instance) healthCheck() *local.Check {
+func (i *Instance) healthCheck() *localcatalog.Check {
 	if len(i.Definition.Checks) == 0 {
 		return nil
 	}
@@ -132,7 +132,7 @@ func (i *Instance) wantStatus() string {
 	switch {
 	case c == nil:
 		return catalog.Passing
-	case c.Probe.Kind == local.KindTTL && i.Silent:
+	case c.Probe.Kind == localcatalog.KindTTL && i.Silent:
 		return catalog.Critical
 	}
 	return i.Status

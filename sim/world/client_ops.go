@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"praetor/internal/driver/blocking"
+	"praetor/internal/iopolicy/blocking"
 	"praetor/internal/lib/radix"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/kv"
@@ -317,7 +317,7 @@ func (a *app) registerStep() string {
 	}
 	c := a.check()
 	interval := c.Probe.Interval
-	if c.Probe.Kind == local.KindTTL {
+	if c.Probe.Kind == localcatalog.KindTTL {
 		line, interval = line+" check=ttl", c.Probe.TTL
 	}
 	if line += fmt.Sprintf(" every=%v", interval); c.Policy.DeregisterAfter > 0 {

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"praetor/internal/driver/diskqueue"
+	"praetor/internal/iopolicy/diskqueue"
 	"praetor/internal/state"
 	"praetor/raft"
 	"praetor/raft/wal"

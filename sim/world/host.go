@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"praetor/internal/roster"
 	"praetor/internal/server"
+	"praetor/internal/serverlist"
 	"praetor/raft"
 	"praetor/sim/check"
 	"praetor/sim/disk"
@@ -51,30 +51,30 @@ type host struct {
 	backup             *disk.Disk // an older copy of disk, or nil
 	storage            storageProfile
 	faults             diskFaults
-	recoveryRand       *rand.Rand             // see checkRecovery
-	proc               *process               // nil while the agent is down
-	generation         int                    // number of times the agent has started
-	left               bool                   // the agent has left; only a step restarts it
-	returnedAt         time.Duration          // when the agent last restarted after leaving
-	moves              int                    // number of address changes
-	moveCause          *injection             // the step that last changed the address, or nil
-	idChanges          int                    // number of times it got a new ID
-	timing             timing                 // election and gossip timeouts
-	load               cpuLoad                // CPU speed
-	knownHosts         []*host                // hosts that the agent last saw alive
-	wanPeers           []*host                // servers in other datacenters to join, or last seen alive
-	lastStatus         *server.Status         // the server's status when it last stopped
-	savedRegistrations registrations          // services and checks that the agent persisted
-	ownCluster         roster.ClusterIdentity // the cluster identity that a client agent persisted
-	apps               []*app                 // service instances, in the order they started
-	changedAt          time.Duration          // when the agent last started or stopped, or maintenance mode changed
-	impairedAt         time.Duration          // when recordImpairment last found it impaired
-	leaving            bool                   // it was asked to leave
-	autoRestart        bool                   // recovery has begun, so restart the agent if a pending shutdown stops it
-	shuttingDown       bool                   // it is shutting down gracefully
-	restartPending     bool                   // a step asked to restart it after the shutdown
-	removedByOperator  bool                   // it was removed from the Raft configuration on request
-	removedWhileDown   bool                   // it has been down since before an operator removed it
+	recoveryRand       *rand.Rand                 // see checkRecovery
+	proc               *process                   // nil while the agent is down
+	generation         int                        // number of times the agent has started
+	left               bool                       // the agent has left; only a step restarts it
+	returnedAt         time.Duration              // when the agent last restarted after leaving
+	moves              int                        // number of address changes
+	moveCause          *injection                 // the step that last changed the address, or nil
+	idChanges          int                        // number of times it got a new ID
+	timing             timing                     // election and gossip timeouts
+	load               cpuLoad                    // CPU speed
+	knownHosts         []*host                    // hosts that the agent last saw alive
+	wanPeers           []*host                    // servers in other datacenters to join, or last seen alive
+	lastStatus         *server.Status             // the server's status when it last stopped
+	savedRegistrations registrations              // services and checks that the agent persisted
+	ownCluster         serverlist.ClusterIdentity // the cluster identity that a client agent persisted
+	apps               []*app                     // service instances, in the order they started
+	changedAt          time.Duration              // when the agent last started or stopped, or maintenance mode changed
+	impairedAt         time.Duration              // when recordImpairment last found it impaired
+	leaving            bool                       // it was asked to leave
+	autoRestart        bool                       // recovery has begun, so restart the agent if a pending shutdown stops it
+	shuttingDown       bool                       // it is shutting down gracefully
+	restartPending     bool                       // a step asked to restart it after the shutdown
+	removedByOperator  bool                       // it was removed from the Raft configuration on request
+	removedWhileDown   bool                       // it has been down since before an operator removed it
 
 	inMaintenance map[string]bool // by service ID; "" is the whole host
 	rand          *rand.Rand

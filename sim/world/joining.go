@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/driver/join"
-	"praetor/internal/local"
+	"praetor/internal/iopolicy/join"
+	"praetor/internal/localcatalog"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/swim"
@@ -130,7 +130,7 @@ type catalogClient interface {
 	// write submits a command to the log.
 	write(cmd []byte, done func(state.Result, error))
 	// nodeEntries returns a node's catalog entries, using a non-stale read.
-	nodeEntries(node string, done func(local.View, error))
+	nodeEntries(node string, done func(localcatalog.View, error))
 	// node and instances perform stale reads of a server's catalog.
 	node(name string, done func(*catalog.Node, error))
 	instances(service string, done func([]catalog.Instance, error))
@@ -150,16 +150,16 @@ func (s localServer) write(cmd []byte, done func(state.Result, error)) {
 	s.submit(cmd, func(resp server.Response) { done(resp.Result, resp.Err) })
 }
 
-func (s localServer) nodeEntries(node string, done func(local.View, error)) {
+func (s localServer) nodeEntries(node string, done func(localcatalog.View, error)) {
 	s.read(state.Default, func(resp server.Response) {
 		if resp.Err != nil {
-			done(local.View{}, resp.Err)
+			done(localcatalog.View{}, resp.Err)
 			return
 		}
 		c := s.server.View().Catalog
 		n, services, _ := c.NodeServices(node, nil)
 		checks, _ := c.NodeChecks(node, nil)
-		done(local.View{Node: n, Services: services, Checks: checks}, nil)
+		done(localcatalog.View{Node: n, Services: services, Checks: checks}, nil)
 	})
 }
 
@@ -181,9 +181,9 @@ func (f *forwarder) write(cmd []byte, done func(state.Result, error)) {
 	}}, decodeResponse(done))
 }
 
-func (f *forwarder) nodeEntries(node string, done func(local.View, error)) {
+func (f *forwarder) nodeEntries(node string, done func(localcatalog.View, error)) {
 	f.send(request{name: "registrations of " + node, readOnly: true, needsLeader: true, data: []byte(node), serve: func(at *process, reply func(any, error)) {
-		localServer{at}.nodeEntries(node, func(v local.View, err error) { reply(v, err) })
+		localServer{at}.nodeEntries(node, func(v localcatalog.View, err error) { reply(v, err) })
 	}}, decodeResponse(done))
 }
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 	"praetor/internal/server"
 	"praetor/raft"
 	"praetor/sim/check"
@@ -119,9 +119,9 @@ func (p *process) GossipStats() swim.Stats                { return p.core.Stats(
 func (p *process) Gossip() *swim.Config                   { return &p.gossip }
 
 // Ticks reports whether the core is handling an expired deadline.
-func (p *process) Ticks() bool                    { return p.ticking }
-func (p *process) Services() []local.ServiceState { return p.registry.state.Services() }
-func (p *process) Checks() []local.CheckState     { return p.registry.state.Checks() }
+func (p *process) Ticks() bool                           { return p.ticking }
+func (p *process) Services() []localcatalog.ServiceState { return p.registry.state.Services() }
+func (p *process) Checks() []localcatalog.CheckState     { return p.registry.state.Checks() }
 
 // Later calls do after d, if the process is still running then.
 func (p *process) Later(d time.Duration, do func()) { p.after(d, do) }

@@ -7,7 +7,7 @@ import (
 	"praetor/catalog"
 	"praetor/dns"
 	"praetor/internal/dev/testdepth"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/kv"
@@ -54,7 +54,7 @@ var agentViolations = []struct {
 	}},
 	{"check status reflects service health", "turn a1 web critical\n", func(r *runner, _ *host) { r.check.Services.Quiet() }},
 	{"an agent never deregisters a registered service", "", func(r *runner, a *host) {
-		r.check.Services.Calls(a.proc, local.Call{Kind: local.Deregister, Deregistration: catalog.Deregistration{Node: "a1", ServiceID: "web"}})
+		r.check.Services.Calls(a.proc, localcatalog.Call{Kind: localcatalog.Deregister, Deregistration: catalog.Deregistration{Node: "a1", ServiceID: "web"}})
 	}},
 	{"healthy services are not reaped", "", func(_ *runner, a *host) { a.onReaped("web") }},
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/raft"
@@ -103,7 +103,7 @@ func (p *process) startClient() (err error) {
 	h.world.logf(h.name, "start: client agent")
 	h.emit(hostEvent{kind: scenario.Starts, text: "client agent"})
 	c := p.gossipConfig()
-	c.Name, c.ID, c.Tags = h.name, string(h.id), roster.ClientTags(h.datacenter(), "sim")
+	c.Name, c.ID, c.Tags = h.name, string(h.id), agenttags.ClientTags(h.datacenter(), "sim")
 	c.Rand = kernel.Stream(h.world.seed, fmt.Sprintf("client agent %s %d", h.name, p.generation))
 	c.Trace = func(e swim.TraceEvent) {
 		h.world.check.Traced(h, &e)

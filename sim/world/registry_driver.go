@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/local"
-	"praetor/internal/roster"
+	"praetor/internal/localcatalog"
+	"praetor/internal/serverlist"
 	"praetor/internal/state"
 	"praetor/sim/check"
 	"praetor/sim/disk"
@@ -21,11 +21,11 @@ import (
 )
 
 // A registryDriver manages the services and checks of one running agent. It drives a
-// local.State and sends the anti-entropy requests that keep the catalog in sync. Its
+// localcatalog.State and sends the anti-entropy requests that keep the catalog in sync. Its
 // counterpart in the real agent is Registry in internal/agent/services.
 type registryDriver struct {
 	proc        *process
-	state       *local.State
+	state       *localcatalog.State
 	deadline    time.Duration // time of the next tick, on the process's clock
 	servers     catalogClient
 	waiting     []func()       // calls waiting for a server to be known
@@ -48,10 +48,10 @@ func newRegistryDriver(p *process) (*registryDriver, error) {
 	if p.server != nil {
 		d.servers = localServer{p}
 	} else {
-		d.servers = &forwarder{proc: p, list: roster.ServerList{OwnCluster: h.ownCluster}, openConns: map[int]int{}}
+		d.servers = &forwarder{proc: p, list: serverlist.List{OwnCluster: h.ownCluster}, openConns: map[int]int{}}
 	}
 	ip := h.gossip.Addr().String()
-	d.state = local.New(p.now(), local.Config{
+	d.state = localcatalog.New(p.now(), localcatalog.Config{
 		Node: catalog.Node{
 			ID: string(h.id), Node: h.name, Address: ip, Datacenter: h.datacenter(),
 			TaggedAddresses: map[string]string{"lan": ip, "wan": ip},
@@ -63,7 +63,7 @@ func newRegistryDriver(p *process) (*registryDriver, error) {
 }
 
 // update calls do to modify the state, and then applies the effects.
-func (d *registryDriver) update(do func(now time.Duration, s *local.State) error) error {
+func (d *registryDriver) update(do func(now time.Duration, s *localcatalog.State) error) error {
 	err := do(d.proc.now(), d.state)
 	d.applyEffects()
 	return err
@@ -86,9 +86,9 @@ func (d *registryDriver) applyEffects() {
 	}
 	for _, ev := range e.Events {
 		switch ev.Kind {
-		case local.CheckFailing, local.CheckRecovered:
+		case localcatalog.CheckFailing, localcatalog.CheckRecovered:
 			continue // the trace shows the resulting catalog change instead
-		case local.ServiceReaped:
+		case localcatalog.ServiceReaped:
 			d.proc.host.onReaped(ev.ID)
 		}
 		d.proc.host.world.logf(d.proc.host.name, "agent: %s", ev.Text)
@@ -104,7 +104,7 @@ func (d *registryDriver) applyEffects() {
 
 // startCheck starts to run a check periodically. Each result is the app's true health
 // at that moment.
-func (d *registryDriver) startCheck(c local.Check) {
+func (d *registryDriver) startCheck(c localcatalog.Check) {
 	d.checkEpochs[c.ID]++
 	epoch := d.checkEpochs[c.ID]
 	h := d.proc.host
@@ -121,7 +121,7 @@ func (d *registryDriver) startCheck(c local.Check) {
 			if successes >= c.Policy.SuccessBeforePassing {
 				a.markObserved()
 			}
-			d.update(func(now time.Duration, s *local.State) error {
+			d.update(func(now time.Duration, s *localcatalog.State) error {
 				h.world.check.Registry.Result(d.proc, c.ID, a.status)
 				return s.SetCheck(now, c.ID, a.status, a.output("observed "))
 			})
@@ -132,16 +132,16 @@ func (d *registryDriver) startCheck(c local.Check) {
 }
 
 // call makes one call to the servers as soon as a server is known.
-func (d *registryDriver) call(c local.Call) {
+func (d *registryDriver) call(c localcatalog.Call) {
 	finished := false
-	finish := func(v local.View, err error) {
+	finish := func(v localcatalog.View, err error) {
 		if finished || !d.proc.alive() {
 			return
 		}
 		finished = true
-		d.update(func(now time.Duration, s *local.State) error {
+		d.update(func(now time.Duration, s *localcatalog.State) error {
 			d.proc.host.world.check.Registry.Answered(d.proc, c, v, err)
-			if c.Kind == local.Fetch {
+			if c.Kind == localcatalog.Fetch {
 				s.FetchDone(now, c.ID, v, err)
 			} else {
 				s.WriteDone(now, c.ID, err)
@@ -152,7 +152,7 @@ func (d *registryDriver) call(c local.Call) {
 			d.proc.host.world.check.Services.Called(d.proc, c, err)
 		}
 	}
-	d.proc.after(callTimeout, func() { finish(local.View{}, errTimeout) })
+	d.proc.after(callTimeout, func() { finish(localcatalog.View{}, errTimeout) })
 	d.whenServerKnown(func() {
 		if !finished && !d.leaving {
 			d.send(c, finish)
@@ -175,7 +175,7 @@ func (d *registryDriver) updateMembers(ms []swim.Member, changes []swim.Event) {
 	d.state.SetClusterSize(len(ms))
 	for _, e := range changes {
 		if e.Kind == swim.Returned {
-			d.state.SyncSoon(d.proc.now(), local.RejoinSyncWindow)
+			d.state.SyncSoon(d.proc.now(), localcatalog.RejoinSyncWindow)
 			d.applyEffects()
 		}
 	}
@@ -193,20 +193,20 @@ func (d *registryDriver) updateMembers(ms []swim.Member, changes []swim.Event) {
 }
 
 // send sends a call to a server.
-func (d *registryDriver) send(c local.Call, done func(local.View, error)) {
-	if c.Kind == local.Fetch {
+func (d *registryDriver) send(c localcatalog.Call, done func(localcatalog.View, error)) {
+	if c.Kind == localcatalog.Fetch {
 		d.servers.nodeEntries(d.proc.host.name, done)
 		return
 	}
 	cmd := state.DeregisterCommand(c.Deregistration)
-	if c.Kind == local.Register {
+	if c.Kind == localcatalog.Register {
 		cmd = state.RegisterCommand(c.Registration)
 	}
 	d.servers.write(cmd, func(r state.Result, err error) {
 		if err == nil && r.Err != "" {
 			err = errors.New(r.Err)
 		}
-		done(local.View{}, err)
+		done(localcatalog.View{}, err)
 	})
 }
 
@@ -260,28 +260,28 @@ func (r registrations) crash(rng *rand.Rand) { r.disk.Crash(rng) }
 
 // restore registers the saved definitions again. Services come first, because a check
 // may belong to a service.
-func (r registrations) restore(now time.Duration, s *local.State) error {
+func (r registrations) restore(now time.Duration, s *localcatalog.State) error {
 	names, err := r.disk.List()
 	if err != nil {
 		return err
 	}
 	return errors.Join(
 		r.eachFile(names, "service-", func(b []byte) error {
-			d, err := local.DecodeService(b)
+			d, err := localcatalog.DecodeService(b)
 			if err != nil {
 				return err
 			}
 			return s.AddService(now, d, false)
 		}),
 		r.eachFile(names, "maintenance-", func(b []byte) error {
-			d, err := local.DecodeCheck(b)
+			d, err := localcatalog.DecodeCheck(b)
 			if err != nil {
 				return err
 			}
 			return s.AddCheck(now, d)
 		}),
 		r.eachFile(names, "check-", func(b []byte) error {
-			d, err := local.DecodeCheck(b)
+			d, err := localcatalog.DecodeCheck(b)
 			if err != nil {
 				return err
 			}

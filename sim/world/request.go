@@ -6,9 +6,10 @@ import (
 	"net/netip"
 	"time"
 
-	"praetor/internal/driver/forward"
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
+	"praetor/internal/iopolicy/forward"
 	"praetor/internal/server"
+	"praetor/internal/serverlist"
 	"praetor/internal/state"
 	"praetor/sim/story"
 )
@@ -28,7 +29,7 @@ type request struct {
 // A forwarder sends a client agent's requests to the servers.
 type forwarder struct {
 	proc      *process
-	list      roster.ServerList
+	list      serverlist.List
 	pool      forward.Pool
 	openConns map[int]int // host number to the generation of the connected server
 }
@@ -55,7 +56,7 @@ type forwardedRequest struct {
 	from      *process
 	openConns map[int]int
 	pool      *forward.Pool
-	cluster   *roster.Identity
+	cluster   *agenttags.Identity
 	done      func(resp []byte, err error)
 
 	policy  forward.Request
@@ -154,8 +155,8 @@ func (f *forwardedRequest) probe(addr netip.AddrPort) {
 type call struct {
 	request
 	from       *process
-	openConns  map[int]int     // host number to the generation of the connected server
-	cluster    roster.Identity // the identity that the server must have
+	openConns  map[int]int        // host number to the generation of the connected server
+	cluster    agenttags.Identity // the identity that the server must have
 	onResponse func(resp []byte, err error)
 	onNotSent  func()          // the server definitely did not receive the request
 	onLost     func(err error) // the server may have received the request

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/local"
-	"praetor/internal/roster"
+	"praetor/internal/localcatalog"
+	"praetor/internal/serverlist"
 	"praetor/sim/check"
 	"praetor/sim/internal/workload"
 )
@@ -18,7 +18,7 @@ func (h *host) setMaintenance(id string, on bool) (bool, error) {
 		return false, nil
 	}
 	const reason = "scheduled for repair"
-	err := h.proc.registry.update(func(now time.Duration, s *local.State) error {
+	err := h.proc.registry.update(func(now time.Duration, s *localcatalog.State) error {
 		return s.SetMaintenance(now, id, on, reason)
 	})
 	if err != nil {
@@ -28,7 +28,7 @@ func (h *host) setMaintenance(id string, on bool) (bool, error) {
 	if !on {
 		return true, h.savedRegistrations.remove(maintenanceKey(id))
 	}
-	b, err := local.EncodeCheck(local.MaintenanceCheck(id, reason))
+	b, err := localcatalog.EncodeCheck(localcatalog.MaintenanceCheck(id, reason))
 	if err != nil {
 		return true, err
 	}
@@ -42,7 +42,7 @@ func maintenanceKey(id string) string { return "maintenance " + id }
 // clearSavedState deletes the saved state of a stopped agent. Its apps are no longer
 // registered.
 func (h *host) clearSavedState() {
-	h.savedRegistrations, h.ownCluster = newRegistrations(), roster.ClusterIdentity{}
+	h.savedRegistrations, h.ownCluster = newRegistrations(), serverlist.ClusterIdentity{}
 	h.world.check.Homes.Forgot(h)
 	for _, a := range h.apps {
 		a.registeredAt, a.since = 0, h.world.now
@@ -51,7 +51,7 @@ func (h *host) clearSavedState() {
 }
 
 // install starts an instance and registers it as soon as the agent is running.
-func (h *host) install(def local.Service) (*app, error) {
+func (h *host) install(def localcatalog.Service) (*app, error) {
 	def, err := h.withDefaults(def)
 	if err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ var ruleHealthyNotReaped = check.NewRule("healthy services are not reaped", "pra
 // compare with the agent and the catalog. It keeps running while the agent is down.
 type app struct {
 	host          *host
-	def           local.Service
+	def           localcatalog.Service
 	status        string        // true health, as a check would observe it
 	silent        bool          // it has stopped updating its TTL check
 	since         time.Duration // when status or silent last changed
@@ -107,7 +107,7 @@ func (h *host) app(id string) *app {
 }
 
 // check returns the definition of the instance's health check, or nil.
-func (a *app) check() *local.Check {
+func (a *app) check() *localcatalog.Check {
 	if len(a.def.Checks) == 0 {
 		return nil
 	}
@@ -116,7 +116,7 @@ func (a *app) check() *local.Check {
 
 // withDefaults fills in the defaults of a service definition. Each instance gets a
 // unique port so that a DNS answer identifies it.
-func (h *host) withDefaults(def local.Service) (local.Service, error) {
+func (h *host) withDefaults(def localcatalog.Service) (localcatalog.Service, error) {
 	def, _, err := def.Normalized()
 	if def.Spec.Port == 0 {
 		def.Spec.Port = 8000 + len(h.apps)
@@ -129,7 +129,7 @@ func (h *host) withDefaults(def local.Service) (local.Service, error) {
 
 // register registers an instance with the host's agent, which persists the definition.
 // It reports whether the agent is running.
-func (h *host) register(def local.Service) (bool, error) {
+func (h *host) register(def localcatalog.Service) (bool, error) {
 	if h.proc == nil {
 		return false, nil
 	}
@@ -137,11 +137,11 @@ func (h *host) register(def local.Service) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	b, err := local.EncodeService(def)
+	b, err := localcatalog.EncodeService(def)
 	if err != nil {
 		return false, err
 	}
-	err = h.proc.registry.update(func(now time.Duration, s *local.State) error {
+	err = h.proc.registry.update(func(now time.Duration, s *localcatalog.State) error {
 		h.world.check.Registry.Registers(h.proc, def)
 		return s.AddService(now, def, false)
 	})
@@ -175,7 +175,7 @@ func (h *host) deregister(id string) (bool, error) {
 	a.registeredAt, a.since = 0, h.world.now
 	a.ttlEpoch++
 	h.removeSavedService(id)
-	return true, h.proc.registry.update(func(now time.Duration, s *local.State) error { return s.RemoveService(now, id) })
+	return true, h.proc.registry.update(func(now time.Duration, s *localcatalog.State) error { return s.RemoveService(now, id) })
 }
 
 // removeSavedService deletes a service's saved definition, maintenance mode, and
@@ -233,7 +233,7 @@ func (a *app) output(prefix string) string {
 func (a *app) startTTLUpdates() {
 	a.ttlEpoch++
 	c := a.check()
-	if c == nil || c.Probe.Kind != local.KindTTL || a.silent || a.registeredAt == 0 {
+	if c == nil || c.Probe.Kind != localcatalog.KindTTL || a.silent || a.registeredAt == 0 {
 		return
 	}
 	epoch := a.ttlEpoch
@@ -244,7 +244,7 @@ func (a *app) startTTLUpdates() {
 		}
 		if p := a.host.proc; p != nil { // skip the update while the agent is down
 			a.markObserved()
-			p.registry.update(func(now time.Duration, s *local.State) error {
+			p.registry.update(func(now time.Duration, s *localcatalog.State) error {
 				a.host.world.check.Registry.Result(p, c.ID, a.status)
 				return s.ReportTTL(now, c.ID, a.status, a.output("reported status is "))
 			})

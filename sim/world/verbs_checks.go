@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 	"praetor/internal/state"
 	"praetor/sim/scenario"
 )
@@ -18,13 +18,13 @@ import (
 // a passing TTL check whose TTL outlasts any run.
 func (r *runner) addCheck(st scenario.Step) error {
 	id := st.Args[1]
-	def := local.Check{ID: id, Name: id, ServiceID: st.Named["service"], Probe: local.Probe{Kind: local.KindTTL, TTL: 1000 * time.Hour}}
+	def := localcatalog.Check{ID: id, Name: id, ServiceID: st.Named["service"], Probe: localcatalog.Probe{Kind: localcatalog.KindTTL, TTL: 1000 * time.Hour}}
 	if target, isAlias := st.Named["alias"]; isAlias {
-		def.Probe = local.Probe{Kind: local.KindAlias, Target: target}
+		def.Probe = localcatalog.Probe{Kind: localcatalog.KindAlias, Target: target}
 	} else {
 		def.Status = catalog.Passing
 	}
-	saved, err := local.EncodeCheck(def)
+	saved, err := localcatalog.EncodeCheck(def)
 	if err != nil {
 		return err
 	}
@@ -32,7 +32,7 @@ func (r *runner) addCheck(st scenario.Step) error {
 		if h.proc == nil {
 			return false, nil
 		}
-		err := h.proc.registry.update(func(now time.Duration, s *local.State) error {
+		err := h.proc.registry.update(func(now time.Duration, s *localcatalog.State) error {
 			if h.savedRegistrations.hasCheck(id) { // remove the old check first, because an agent rejects a check ID that belongs to another service
 				if err := s.RemoveCheck(now, id); err != nil {
 					return err
@@ -56,7 +56,7 @@ func (r *runner) removeCheck(st scenario.Step) error {
 			return false, nil
 		}
 		h.markChecksChanged()
-		err := h.proc.registry.update(func(now time.Duration, s *local.State) error { return s.RemoveCheck(now, id) })
+		err := h.proc.registry.update(func(now time.Duration, s *localcatalog.State) error { return s.RemoveCheck(now, id) })
 		return true, errors.Join(err, h.savedRegistrations.remove("check "+id))
 	})
 }
@@ -68,11 +68,11 @@ func (r *runner) reload(st scenario.Step) error {
 	if err != nil {
 		return err
 	}
-	var files []local.Service
+	var files []localcatalog.Service
 	for i := range n {
-		files = append(files, local.Service{
+		files = append(files, localcatalog.Service{
 			Spec:   catalog.Service{Service: "filed", ID: fmt.Sprint("filed", i+1), Port: 7000 + i},
-			Checks: []local.Check{{Status: catalog.Passing, Probe: local.Probe{Kind: local.KindTTL, TTL: 1000 * time.Hour}}},
+			Checks: []localcatalog.Check{{Status: catalog.Passing, Probe: localcatalog.Probe{Kind: localcatalog.KindTTL, TTL: 1000 * time.Hour}}},
 		})
 	}
 	return r.eachAgent(st.Args[0], func(h *host) (bool, error) {
@@ -82,7 +82,7 @@ func (r *runner) reload(st scenario.Step) error {
 		// Reloads records the agent's registrations now, and the deferred call checks
 		// them after the reload.
 		defer r.check.Services.Reloads(h.proc, n)()
-		return true, h.proc.registry.update(func(now time.Duration, s *local.State) error {
+		return true, h.proc.registry.update(func(now time.Duration, s *localcatalog.State) error {
 			return errors.Join(s.ReplaceFileDefinitions(now, files, nil)...)
 		})
 	})
@@ -140,7 +140,7 @@ func (r registrations) removeChecksOf(service string) error {
 		return err
 	}
 	return r.eachFile(names, "check-", func(b []byte) error {
-		def, err := local.DecodeCheck(b)
+		def, err := localcatalog.DecodeCheck(b)
 		if err != nil || def.ServiceID != service {
 			return err
 		}

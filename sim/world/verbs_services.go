@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/sim/check"
@@ -39,7 +39,7 @@ func (r *runner) registerService(st scenario.Step) error {
 // parseService returns the service definition that a step describes. The port is set
 // only if the step gives one. Unless the step has check=none, the service gets an HTTP
 // or TTL check.
-func parseService(st scenario.Step, name string) (d local.Service, err error) {
+func parseService(st scenario.Step, name string) (d localcatalog.Service, err error) {
 	d.Spec = catalog.Service{Service: name, ID: cmp.Or(st.Named["id"], name)}
 	if d.Spec.Port, err = st.Number("port"); err != nil {
 		return d, err
@@ -57,12 +57,12 @@ func parseService(st scenario.Step, name string) (d local.Service, err error) {
 	if err != nil {
 		return d, err
 	}
-	c := local.Check{Notes: st.Named["notes"]}
+	c := localcatalog.Check{Notes: st.Named["notes"]}
 	switch st.Named["check"] {
 	case "", "http":
-		c.Probe = local.Probe{Kind: local.KindHTTP, Target: "http://localhost/health", Interval: interval, Timeout: interval}
+		c.Probe = localcatalog.Probe{Kind: localcatalog.KindHTTP, Target: "http://localhost/health", Interval: interval, Timeout: interval}
 	case "ttl":
-		c.Probe = local.Probe{Kind: local.KindTTL, TTL: interval}
+		c.Probe = localcatalog.Probe{Kind: localcatalog.KindTTL, TTL: interval}
 	case "none":
 		return d, nil
 	default:
@@ -80,7 +80,7 @@ func parseService(st scenario.Step, name string) (d local.Service, err error) {
 	if c.Policy.SuccessBeforePassing, err = st.Number("successes"); err != nil {
 		return d, err
 	}
-	d.Checks = []local.Check{c}
+	d.Checks = []localcatalog.Check{c}
 	return d, nil
 }
 

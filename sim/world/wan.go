@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/internal/wan"
 	"praetor/sim/kernel"
 	"praetor/swim"
@@ -40,7 +40,7 @@ func newWANMember(p *process) (*wanMember, error) {
 	c := swim.DefaultWAN()
 	c.Name, c.ID, c.Label = h.name, string(h.id), "*wan*"
 	c.Addr = netip.AddrPortFrom(h.gossip.Addr(), portWAN)
-	c.Tags = roster.ServerTags(h.datacenter(), "sim", portServer)
+	c.Tags = agenttags.ServerTags(h.datacenter(), "sim", portServer)
 	c.Rand = kernel.Stream(h.world.seed, fmt.Sprintf("wan %s %d", h.name, p.generation))
 	core, err := swim.New(p.now(), c)
 	m := &wanMember{

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/driver/forward"
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
+	"praetor/internal/iopolicy/forward"
 	"praetor/internal/state"
 	"praetor/sim/check"
 	"praetor/sim/history"
@@ -40,7 +40,7 @@ func (m *wanMember) send(to, from string, r request, prevTrip *check.Trip, done 
 		// The request reached the wrong datacenter.
 		at.wan.send(to, h.datacenter(), r, trip, func(b []byte, err error) { reply(json.RawMessage(b), err) })
 	}
-	f := &forwardedRequest{request: r, from: m.proc, openConns: m.openConns, pool: pool, cluster: new(roster.Identity)}
+	f := &forwardedRequest{request: r, from: m.proc, openConns: m.openConns, pool: pool, cluster: new(agenttags.Identity)}
 	f.done = func(resp []byte, err error) {
 		trip.Ends()
 		done(resp, err)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"praetor/internal/acl"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/sim/check"
@@ -106,7 +106,7 @@ func (w workloadWorld) NewAuthenticator(trust acl.CachePolicy) workload.Authenti
 	return &authenticator{trust: trust, states: map[*process]*tokenState{}}
 }
 
-func (w workloadWorld) Install(on check.Host, def local.Service) (workload.Service, error) {
+func (w workloadWorld) Install(on check.Host, def localcatalog.Service) (workload.Service, error) {
 	a, err := on.(*host).install(def)
 	if err != nil {
 		return nil, err

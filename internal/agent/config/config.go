@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"time"
 
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 	"praetor/swim"
 	"praetor/swim/keyring"
 )
@@ -290,8 +290,8 @@ type Telemetry struct {
 
 // Definitions holds the services and checks defined in files.
 type Definitions struct {
-	Services []local.Service `key:"services"`
-	Checks   []local.Check   `key:"checks"` // excludes checks nested in services
+	Services []localcatalog.Service `key:"services"`
+	Checks   []localcatalog.Check   `key:"checks"` // excludes checks nested in services
 }
 
 // HTTPListen returns the listen addresses of the HTTP API, or nil if it is disabled.

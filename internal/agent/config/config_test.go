@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"praetor/internal/dev/script"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 // fakeMachine provides the in-memory files, hostname and interfaces for a script.
@@ -105,7 +105,7 @@ func TestScripts(t *testing.T) {
 				if err != nil {
 					return "error: " + err.Error()
 				}
-				return fmt.Sprint(errors.Join(local.New(0, local.Config{}).ReplaceFileDefinitions(0, next.Definitions.Services, next.Definitions.Checks)...))
+				return fmt.Sprint(errors.Join(localcatalog.New(0, localcatalog.Config{}).ReplaceFileDefinitions(0, next.Definitions.Services, next.Definitions.Checks)...))
 			case "usage":
 				var b strings.Builder
 				Usage(&b)

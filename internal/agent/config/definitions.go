@@ -7,7 +7,7 @@ import (
 	"praetor/internal/agent/services/definition"
 	"praetor/internal/lib/hcl"
 	"praetor/internal/lib/redact"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 // service decodes the value of "service" or one element of "services". A value that
@@ -22,7 +22,7 @@ func (b *builder) service(d *decoder, v *hcl.Value) {
 		d.warn(v.Offset, "ignoring service \"consul\": this ID is reserved for the servers")
 		return
 	}
-	def, warnings, err := definition.Service(r.def, local.FromFile)
+	def, warnings, err := definition.Service(r.def, localcatalog.FromFile)
 	for _, w := range warnings {
 		d.warn(v.Offset, "%s", w)
 	}
@@ -54,7 +54,7 @@ func (b *builder) check(d *decoder, v *hcl.Value) {
 	if !ok {
 		return
 	}
-	def, warnings, err := definition.Check(r.def, local.FromFile)
+	def, warnings, err := definition.Check(r.def, localcatalog.FromFile)
 	for _, w := range warnings {
 		d.warn(v.Offset, "%s", w)
 	}
@@ -80,7 +80,7 @@ type serviceRef struct{ service, warning string }
 func (b *builder) missingServiceWarnings() []string {
 	var out []string
 	for _, ref := range b.serviceRefs {
-		if !slices.ContainsFunc(b.Definitions.Services, func(s local.Service) bool { return s.Spec.ID == ref.service }) {
+		if !slices.ContainsFunc(b.Definitions.Services, func(s localcatalog.Service) bool { return s.Spec.ID == ref.service }) {
 			out = append(out, ref.warning)
 		}
 	}
@@ -90,8 +90,8 @@ func (b *builder) missingServiceWarnings() []string {
 // dropCheck removes any earlier definition of the check id, whether standalone or
 // nested in a service, and warns that it is overridden.
 func (b *builder) dropCheck(d *decoder, v *hcl.Value, id string) {
-	drop := func(list []local.Check) []local.Check {
-		i := slices.IndexFunc(list, func(check local.Check) bool { return check.ID == id })
+	drop := func(list []localcatalog.Check) []localcatalog.Check {
+		i := slices.IndexFunc(list, func(check localcatalog.Check) bool { return check.ID == id })
 		if i < 0 {
 			return list
 		}

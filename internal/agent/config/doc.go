@@ -23,7 +23,7 @@
 //	{"service": {"name": "web", "port": 80,
 //	             "check": {"script": "curl localhost:80 >/dev/null 2>&1", "interval": "30s"}}}
 //
-// They are converted to the definition types of package local.
+// They are converted to the definition types of package localcatalog.
 //
 // # Invariants
 //

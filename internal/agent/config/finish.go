@@ -13,7 +13,7 @@ import (
 	"unicode"
 
 	"praetor/catalog"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 	"praetor/swim"
 	"praetor/swim/keyring"
 )
@@ -137,7 +137,7 @@ func (b *builder) finishNode(env Environment) (warnings []string, err error) {
 			return nil, fmt.Errorf("node_meta %q is invalid: keys may have up to 128 letters, digits, '-' and '_' and must not start with \"consul-\"; values may have up to %d bytes", key, catalog.MaxName)
 		}
 	}
-	if !local.IsDNSLabel(n.Name) {
+	if !localcatalog.IsDNSLabel(n.Name) {
 		warnings = append(warnings, fmt.Sprintf("node_name %q is not a valid DNS label (letters, digits and '-'), so some resolvers cannot find the node", n.Name))
 	}
 	return warnings, nil

@@ -1,7 +1,7 @@
 package gossip
 
 import (
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/swim"
 )
 
@@ -24,7 +24,7 @@ func countMembers(members []swim.Member) *Counts {
 		case m.State == swim.Left:
 			c.Left++
 		case m.State.Live():
-			if c.Live++; m.Tags[roster.TagRole] == roster.RoleServer {
+			if c.Live++; m.Tags[agenttags.TagRole] == agenttags.RoleServer {
 				c.LiveServers++
 			}
 		}

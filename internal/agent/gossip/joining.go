@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"praetor/internal/agent/loop"
+	"praetor/internal/agenttags"
 	"praetor/internal/datadir"
-	"praetor/internal/driver/join"
-	"praetor/internal/roster"
+	"praetor/internal/iopolicy/join"
 	"praetor/swim"
 )
 
@@ -32,7 +32,7 @@ type knownMembers struct {
 func (p *Pool) knownMembers() knownMembers {
 	members := p.Members()
 	isOtherServer := func(m swim.Member) bool {
-		return m.Name != p.self.Name && !m.State.Gone() && roster.ParseAgent(m).Server
+		return m.Name != p.self.Name && !m.State.Gone() && agenttags.ParseAgent(m).Server
 	}
 	return knownMembers{
 		Addrs: join.AddrsToPersist(members, p.self.Name), NoServers: !slices.ContainsFunc(members, isOtherServer),

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"praetor/internal/agent/loop"
+	"praetor/internal/agenttags"
 	"praetor/internal/datadir"
 	"praetor/internal/dev/loopback"
-	"praetor/internal/roster"
 	"praetor/swim"
 )
 
@@ -97,7 +97,7 @@ func TestJoinTriesAllAddressesOfHost(t *testing.T) {
 // target that may hold the cluster's data, but not for a former client.
 func TestJoinWaitsOnlyForPossibleServers(t *testing.T) {
 	down := netip.MustParseAddrPort("10.0.0.9:8301")
-	server := map[string]string{roster.TagRole: roster.RoleServer}
+	server := map[string]string{agenttags.TagRole: agenttags.RoleServer}
 	for _, c := range []struct {
 		name       string
 		members    []swim.Member // in addition to a client that is now down

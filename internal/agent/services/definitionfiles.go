@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"praetor/internal/datadir"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 // Definitions registered over HTTP are stored in the data directory, and registered again
@@ -21,7 +21,7 @@ import (
 
 // replaceFileDefinitions replaces the definitions that came from configuration files.
 // It applies the usable ones, and logs and returns an error for each of the others.
-func (r *Registry) replaceFileDefinitions(now time.Duration, services []local.Service, checks []local.Check) (unusable []error) {
+func (r *Registry) replaceFileDefinitions(now time.Duration, services []localcatalog.Service, checks []localcatalog.Check) (unusable []error) {
 	before := r.services()
 	unusable = r.state.ReplaceFileDefinitions(now, services, checks)
 	for _, err := range unusable {
@@ -40,7 +40,7 @@ func (r *Registry) replaceFileDefinitions(now time.Duration, services []local.Se
 	}
 	for _, id := range r.state.TakeRemovedChecks() { // their services are no longer defined
 		r.removeFiles(datadir.Checks, id)
-		if service, ok := local.MaintenanceServiceID(id); ok {
+		if service, ok := localcatalog.MaintenanceServiceID(id); ok {
 			r.removeFiles(datadir.Maintenance, service)
 		}
 	}
@@ -50,7 +50,7 @@ func (r *Registry) replaceFileDefinitions(now time.Duration, services []local.Se
 // restoreServices re-registers the services that were registered over HTTP.
 func (r *Registry) restoreServices(now time.Duration) error {
 	return r.eachFile(datadir.Services, func(b []byte) error {
-		d, err := local.DecodeService(b)
+		d, err := localcatalog.DecodeService(b)
 		if err != nil {
 			return err
 		}
@@ -65,10 +65,10 @@ func (r *Registry) restoreServices(now time.Duration) error {
 func (r *Registry) restoreChecks(now time.Duration) error {
 	definedInFile := map[string]bool{}
 	for _, c := range r.state.Checks() {
-		definedInFile[c.Check.CheckID] = c.Definition.Source == local.FromFile
+		definedInFile[c.Check.CheckID] = c.Definition.Source == localcatalog.FromFile
 	}
 	return r.eachFile(datadir.Checks, func(b []byte) error {
-		d, err := local.DecodeCheck(b)
+		d, err := localcatalog.DecodeCheck(b)
 		if err != nil || definedInFile[d.ID] {
 			return err
 		}
@@ -81,12 +81,12 @@ func (r *Registry) restoreChecks(now time.Duration) error {
 // defined in configuration files.
 func (r *Registry) restoreMaintenance(now time.Duration) error {
 	return r.eachFile(datadir.Maintenance, func(b []byte) error {
-		d, err := local.DecodeCheck(b)
+		d, err := localcatalog.DecodeCheck(b)
 		if err != nil {
 			return err
 		}
 		err = r.state.AddCheck(now, d)
-		var unknown *local.UnknownError
+		var unknown *localcatalog.UnknownError
 		if errors.As(err, &unknown) && !r.unusable.has(d.ServiceID) {
 			r.removeFiles(datadir.Maintenance, d.ServiceID) // the service was removed while the agent was down
 			return nil
@@ -218,16 +218,16 @@ func definitionFile(dir datadir.File, id string, b []byte) datadir.Content {
 // encodeServiceFiles returns the files that store a service. Each check has its own
 // file, because it can be changed or removed separately. The check files come first: if
 // a crash left only the service file, the service would appear healthy.
-func encodeServiceFiles(d local.Service) (files []datadir.Content, err error) {
+func encodeServiceFiles(d localcatalog.Service) (files []datadir.Content, err error) {
 	for _, c := range d.Checks {
-		b, err := local.EncodeCheck(c)
+		b, err := localcatalog.EncodeCheck(c)
 		if err != nil {
 			return nil, err
 		}
 		files = append(files, definitionFile(datadir.Checks, c.ID, b))
 	}
 	d.Checks = nil
-	b, err := local.EncodeService(d)
+	b, err := localcatalog.EncodeService(d)
 	return append(files, definitionFile(datadir.Services, d.Spec.ID, b)), err
 }
 

@@ -5,7 +5,7 @@
 //	                     v     |
 //	                    probe: runs the checks
 //
-// Start with [Registry]. Its event loop owns the pure core in package local, which
+// Start with [Registry]. Its event loop owns the pure core in package localcatalog, which
 // determines the status of each check (see checkstatus.go there). The loop also starts
 // and stops checks in package probe, and sends registrations to the servers.
 //

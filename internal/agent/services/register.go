@@ -12,7 +12,7 @@ import (
 	"praetor/internal/agent/loop"
 	"praetor/internal/agent/services/definition"
 	"praetor/internal/datadir"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 var _ api.Registry = (*Registry)(nil)
@@ -46,9 +46,9 @@ func (r *Registry) Checks() []*catalog.Check {
 	return out
 }
 
-// apiErr converts an error from package local to an API error of the matching kind.
+// apiErr converts an error from package localcatalog to an API error of the matching kind.
 func apiErr(err error) error {
-	var unknown *local.UnknownError
+	var unknown *localcatalog.UnknownError
 	switch {
 	case err == nil, errors.Is(err, loop.ErrStopped), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return err
@@ -60,7 +60,7 @@ func apiErr(err error) error {
 
 // RegisterService implements api.Registry.
 func (r *Registry) RegisterService(ctx context.Context, def api.ServiceDefinition, replaceChecks bool) error {
-	d, warnings, err := definition.Service(def, local.FromAPI)
+	d, warnings, err := definition.Service(def, localcatalog.FromAPI)
 	if err != nil {
 		return api.Invalidf("%v", err)
 	}
@@ -115,7 +115,7 @@ func (r *Registry) DeregisterService(ctx context.Context, id string) error {
 
 // RegisterCheck implements api.Registry.
 func (r *Registry) RegisterCheck(ctx context.Context, def api.CheckDefinition) error {
-	d, _, err := definition.Check(def, local.FromAPI)
+	d, _, err := definition.Check(def, localcatalog.FromAPI)
 	if err != nil {
 		return api.Invalidf("%v", err)
 	}
@@ -123,7 +123,7 @@ func (r *Registry) RegisterCheck(ctx context.Context, def api.CheckDefinition) e
 		return err
 	}
 	d.Token = requestToken(ctx)
-	b, err := local.EncodeCheck(d)
+	b, err := localcatalog.EncodeCheck(d)
 	if err != nil {
 		return api.Invalidf("%v", err)
 	}
@@ -134,10 +134,10 @@ func (r *Registry) RegisterCheck(ctx context.Context, def api.CheckDefinition) e
 }
 
 // addCheck stores a check in file and adds it. The caller must hold r.definitionMu.
-func (r *Registry) addCheck(ctx context.Context, d local.Check, file datadir.Content) error {
+func (r *Registry) addCheck(ctx context.Context, d localcatalog.Check, file datadir.Content) error {
 	admit := func() error {
 		_, err := r.state.AdmitCheck(d)
-		if unknown, ok := errors.AsType[*local.UnknownError](err); ok && local.IsMaintenance(d.ID) {
+		if unknown, ok := errors.AsType[*localcatalog.UnknownError](err); ok && localcatalog.IsMaintenance(d.ID) {
 			return unknown // the request names the service, not the check
 		}
 		return err
@@ -149,8 +149,8 @@ func (r *Registry) addCheck(ctx context.Context, d local.Check, file datadir.Con
 // checkScriptsAllowed rejects script checks registered over HTTP unless the
 // configuration allows them. Otherwise anyone who can reach the port could run
 // arbitrary commands (Consul issues 3087 and 4711).
-func (r *Registry) checkScriptsAllowed(checks ...local.Check) error {
-	if slices.ContainsFunc(checks, func(c local.Check) bool { return c.Probe.Kind.RunsCommand() }) && !r.allowScripts {
+func (r *Registry) checkScriptsAllowed(checks ...localcatalog.Check) error {
+	if slices.ContainsFunc(checks, func(c localcatalog.Check) bool { return c.Probe.Kind.RunsCommand() }) && !r.allowScripts {
 		return api.Invalidf("script checks over HTTP are disabled on this agent: start it with -enable-script-checks, or define the check in a file")
 	}
 	return nil
@@ -179,9 +179,9 @@ func (r *Registry) UpdateTTL(ctx context.Context, id, status, output string) err
 
 // Maintenance implements api.Registry.
 func (r *Registry) Maintenance(ctx context.Context, service string, on bool, reason string) error {
-	check := local.MaintenanceCheck(service, reason)
+	check := localcatalog.MaintenanceCheck(service, reason)
 	check.Token = requestToken(ctx)
-	b, err := local.EncodeCheck(check)
+	b, err := localcatalog.EncodeCheck(check)
 	if err != nil {
 		return api.Invalidf("%v", err)
 	}

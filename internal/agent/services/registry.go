@@ -19,13 +19,13 @@ import (
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/network"
 	"praetor/internal/lib/redact"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 	"praetor/internal/state"
 )
 
 // Options configures a Registry.
 type Options struct {
-	Local        local.Config
+	Local        localcatalog.Config
 	Scripts      bool         // allow script checks from any source, including HTTP
 	LocalScripts bool         // allow script checks in definitions from files
 	Dir          *datadir.Dir // nil disables persistence
@@ -45,16 +45,16 @@ type Servers interface {
 	// Write appends a command to the replicated log.
 	Write(ctx context.Context, cmd []byte) (state.Result, error)
 	// NodeEntries returns a node's entries in the catalog. The result is never stale.
-	NodeEntries(ctx context.Context, node string) (local.View, error)
+	NodeEntries(ctx context.Context, node string) (localcatalog.View, error)
 }
 
 // Registry holds the services and checks of this agent. It connects the pure core that
-// makes the decisions (package local), the runner that executes the checks (package
+// makes the decisions (package localcatalog), the runner that executes the checks (package
 // probe), and the server calls that keep the catalog in sync.
 type Registry struct {
 	loop         *loop.Loop
 	ctx          context.Context
-	state        *local.State
+	state        *localcatalog.State
 	runner       *probe.Runner
 	allowScripts bool
 	servers      Servers
@@ -89,14 +89,14 @@ const CallTimeout = 15 * time.Second
 
 // New returns a registry that contains the given definitions from the configuration
 // files, plus those registered over HTTP before the agent restarted.
-func New(ctx context.Context, c loop.Clock, o Options, services []local.Service, checks []local.Check) (*Registry, error) {
+func New(ctx context.Context, c loop.Clock, o Options, services []localcatalog.Service, checks []localcatalog.Check) (*Registry, error) {
 	r := &Registry{
 		loop: loop.New(c), ctx: ctx, servers: o.Servers, node: o.Local.Node.Node, log: o.Log, allowScripts: o.Scripts, dir: o.Dir,
 		tokens: o.Tokens, agentToken: o.AgentToken, reportsDue: make(chan struct{}, 1),
 	}
 	r.callCtx, r.cancelCalls = context.WithCancel(ctx)
 	o.Local.Unreadable = r.unusable.has
-	r.state = local.New(c.Now(), o.Local)
+	r.state = localcatalog.New(c.Now(), o.Local)
 	r.loop.Tick, r.loop.Deadline, r.loop.Flush = r.state.Tick, r.state.Deadline, r.applyEffects
 	r.runner = probe.New(probe.Options{
 		Scripts: o.Scripts, LocalScripts: o.LocalScripts, TLS: o.TLS, Network: o.Network, Rand: o.Rand,
@@ -134,7 +134,7 @@ func (r *Registry) Close() { r.runner.Close() }
 
 // ReloadDefinitions replaces the node metadata and the definitions from the config files.
 // It returns one error for each unusable definition.
-func (r *Registry) ReloadDefinitions(ctx context.Context, node catalog.Node, services []local.Service, checks []local.Check) (unusable []error, err error) {
+func (r *Registry) ReloadDefinitions(ctx context.Context, node catalog.Node, services []localcatalog.Service, checks []localcatalog.Check) (unusable []error, err error) {
 	var found []error // the loop may still write this after Call fails
 	err = r.loop.Call(ctx, func(now time.Duration) {
 		r.state.SetNode(node)
@@ -161,7 +161,7 @@ func (r *Registry) SetClusterSize(n int) {
 // members had marked this agent as failed or left, because its services may have been
 // removed along with its node.
 func (r *Registry) SyncSoon() {
-	r.loop.TryPost(func(now time.Duration) { r.state.SyncSoon(now, local.RejoinSyncWindow) })
+	r.loop.TryPost(func(now time.Duration) { r.state.SyncSoon(now, localcatalog.RejoinSyncWindow) })
 }
 
 // Resync starts an anti-entropy run within seconds, even if earlier ones have failed. Call it
@@ -189,10 +189,10 @@ func (r *Registry) report(id, status, output string) {
 
 // fetchAliasedNode fetches the catalog entries of the node that an alias check follows,
 // using the check's token.
-func (r *Registry) fetchAliasedNode(ctx context.Context, c local.Check) (local.View, error) {
+func (r *Registry) fetchAliasedNode(ctx context.Context, c localcatalog.Check) (localcatalog.View, error) {
 	token := make(chan access.Credential, 1)
 	if err := r.loop.Call(ctx, func(time.Duration) { token <- r.tokenOf(c.ServiceID, c.ID) }); err != nil {
-		return local.View{}, err
+		return localcatalog.View{}, err
 	}
 	r.servers.Await(ctx)
 	return r.servers.NodeEntries((<-token).NewContext(ctx), c.Probe.Node)
@@ -230,16 +230,16 @@ func (r *Registry) applyEffects(now time.Duration) {
 
 // handleEvent logs an event from the core. If a service was reaped, it also removes the
 // service's files.
-func (r *Registry) handleEvent(ev local.Event) {
+func (r *Registry) handleEvent(ev localcatalog.Event) {
 	switch ev.Kind {
-	case local.ServiceReaped:
+	case localcatalog.ServiceReaped:
 		r.log.Warn("agent: "+ev.Text, "service", ev.ID)
 		r.removeServiceFiles(ev.ID, r.state.TakeRemovedChecks())
-	case local.CheckFailing:
+	case localcatalog.CheckFailing:
 		r.log.Warn("agent: "+ev.Text, "check", ev.ID, "reason", loggedReason(ev.Output))
-	case local.CheckRecovered:
+	case localcatalog.CheckRecovered:
 		r.log.Info("agent: "+ev.Text, "check", ev.ID)
-	case local.SyncError:
+	case localcatalog.SyncError:
 		// Every retry fails for as long as there is no leader, and one warning says it all.
 		level, noLeader := slog.LevelWarn, strings.Contains(ev.Text, state.ErrNoLeader.Error())
 		if noLeader && r.warnedNoLeader {
@@ -248,7 +248,7 @@ func (r *Registry) handleEvent(ev local.Event) {
 		r.warnedNoLeader = r.warnedNoLeader || noLeader
 		r.log.Log(r.ctx, level, "agent: anti-entropy: "+ev.Text)
 	default:
-		r.warnedNoLeader = r.warnedNoLeader && ev.Kind != local.SyncOK
+		r.warnedNoLeader = r.warnedNoLeader && ev.Kind != localcatalog.SyncOK
 		r.log.Info("agent: anti-entropy: "+ev.Text, "id", ev.ID)
 	}
 }
@@ -279,14 +279,14 @@ func (r *Registry) StopSync(ctx context.Context) {
 }
 
 // callServers makes one call to the servers and passes the result to the core.
-func (r *Registry) callServers(c local.Call, write func(context.Context) error) {
+func (r *Registry) callServers(c localcatalog.Call, write func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(r.callCtx, CallTimeout)
 	defer cancel()
 	r.servers.Await(ctx)
-	if c.Kind == local.Fetch {
+	if c.Kind == localcatalog.Fetch {
 		v, err := r.servers.NodeEntries(r.agentToken().NewContext(ctx), r.node)
 		if acl.IsForbidden(err) { // services with their own tokens still sync; the node write reports the error
-			v, err = local.View{Partial: true}, nil
+			v, err = localcatalog.View{Partial: true}, nil
 		}
 		r.loop.Post(r.ctx, func(now time.Duration) { r.state.FetchDone(now, c.ID, v, err) })
 		return

@@ -9,7 +9,7 @@ import (
 	"praetor/catalog"
 	"praetor/internal/access"
 	"praetor/internal/acl"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 	"praetor/internal/state"
 )
 
@@ -30,7 +30,7 @@ func (r *Registry) tokenOf(serviceID, checkID string) access.Credential {
 	switch secret, source := r.state.Token(serviceID, checkID); {
 	case secret != "":
 		return access.Credential{Secret: secret, Origin: "the one supplied at registration"}
-	case source == local.FromFile:
+	case source == localcatalog.FromFile:
 		return r.tokens.For(access.ServiceRegistration)
 	}
 	return r.tokens.For(access.Default)
@@ -72,11 +72,11 @@ func (r *Registry) splitByToken(reg catalog.Registration) (parts []*tokenRegistr
 
 // writeFunc returns a function that performs the writes for c. writeFunc itself must be
 // called on the loop.
-func (r *Registry) writeFunc(c local.Call) func(context.Context) error {
+func (r *Registry) writeFunc(c localcatalog.Call) func(context.Context) error {
 	write := func(ctx context.Context, token access.Credential, cmd []byte) error {
 		return ResultError(r.servers.Write(token.NewContext(ctx), cmd))
 	}
-	if d := c.Deregistration; c.Kind == local.Deregister {
+	if d := c.Deregistration; c.Kind == localcatalog.Deregister {
 		ownToken := r.tokenOf(d.ServiceID, d.CheckID)
 		return func(ctx context.Context) error {
 			// Try the agent's token first: a service's token is often deleted along

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"praetor/internal/datadir"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 // reportsInterval is how often datadir.Reports is written while the agent runs. A crash loses
@@ -17,7 +17,7 @@ const reportsInterval = 10 * time.Second
 type savedReports struct {
 	At     time.Time
 	Whole  bool // the agent stopped cleanly, so no report is missing
-	Checks []local.Report
+	Checks []localcatalog.Report
 }
 
 // restoreReports restores the TTL checks to their state before the restart.

@@ -12,8 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"praetor/internal/driver/forward"
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
+	"praetor/internal/header"
+	"praetor/internal/iopolicy/forward"
 	"praetor/internal/state"
 	"praetor/internal/wan"
 	"praetor/raft"
@@ -29,7 +30,7 @@ type Datacenters struct {
 	traffic    traffic
 
 	// Self returns the identity of this server's cluster. Set it before first use.
-	Self func() roster.Identity
+	Self func() agenttags.Identity
 
 	// Guarded by sender.mu.
 	directory *wan.Directory
@@ -40,7 +41,7 @@ type Datacenters struct {
 // this server's ID.
 func NewDatacenters(ctx context.Context, d Dialer, localDC, serverID string, leaderWait time.Duration, log *slog.Logger) *Datacenters {
 	return &Datacenters{
-		sender: newSender(ctx, d, log), leaderWait: leaderWait, localDC: localDC, Self: func() roster.Identity { return roster.Identity{} },
+		sender: newSender(ctx, d, log), leaderWait: leaderWait, localDC: localDC, Self: func() agenttags.Identity { return agenttags.Identity{} },
 		directory: wan.New(localDC, serverID), changed: make(chan struct{}),
 	}
 }
@@ -117,12 +118,6 @@ func (t datacenterTransport) RoundTrip(req *http.Request) (*http.Response, error
 	return t.Do(t.name, req)
 }
 
-// These headers identify the origin of a forwarded request.
-const (
-	headerFromDatacenter = "X-Praetor-Datacenter"
-	headerFromCluster    = "X-Praetor-From-Cluster" // in hexadecimal; older releases do not send it
-)
-
 // Do sends an HTTP request to another datacenter and returns the response. Only the
 // path and query of the URL are used. The remote server serves the paths of the HTTP
 // API and of [Handler].
@@ -131,7 +126,7 @@ const (
 // If no server responds, the error lists the servers that were tried. A request that
 // may have changed state is never sent twice.
 func (d *Datacenters) Do(datacenter string, req *http.Request) (*http.Response, error) {
-	pool, id, err := d.route(req.Context(), datacenter, req.Header.Get(headerFromDatacenter))
+	pool, id, err := d.route(req.Context(), datacenter, req.Header.Get(header.FromDatacenter))
 	if err != nil {
 		return nil, err
 	}
@@ -145,14 +140,14 @@ func (d *Datacenters) Do(datacenter string, req *http.Request) (*http.Response, 
 }
 
 // send forwards a request to the servers of a datacenter.
-func (d *Datacenters) send(pool *forward.Pool, id *roster.Identity, datacenter string, req *http.Request) (*http.Response, error) {
+func (d *Datacenters) send(pool *forward.Pool, id *agenttags.Identity, datacenter string, req *http.Request) (*http.Response, error) {
 	req, err := bufferBody(req)
 	if err != nil {
 		return nil, err
 	}
 	req = req.Clone(req.Context())
-	req.Header.Set(headerFromDatacenter, d.localDC)
-	req.Header.Set(headerFromCluster, strconv.FormatUint(uint64(d.Self().Cluster), 16))
+	req.Header.Set(header.FromDatacenter, d.localDC)
+	req.Header.Set(header.FromCluster, strconv.FormatUint(uint64(d.Self().Cluster), 16))
 	resp, err := d.forward(req, pool, id, forward.Options{LeaderWait: d.leaderWait, Timeout: requestTimeout(req)})
 	fwdErr, ok := err.(*forwardError)
 	if !ok {
@@ -179,7 +174,7 @@ func (d *Datacenters) send(pool *forward.Pool, id *roster.Identity, datacenter s
 
 // Ping sends a small request to one server to test whether it is reachable. If id is
 // nonzero, Ping also fails if the server has a different identity.
-func (d *Datacenters) Ping(ctx context.Context, server netip.AddrPort, id roster.Identity) error {
+func (d *Datacenters) Ping(ctx context.Context, server netip.AddrPort, id agenttags.Identity) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, pathProbe, nil)
 	if err != nil {
 		return err
@@ -194,12 +189,12 @@ func (d *Datacenters) Ping(ctx context.Context, server netip.AddrPort, id roster
 // Identify discovers the identity of a server that runs an older release. Such a server
 // reveals its identity when it rejects a request meant for another cluster. Identify
 // returns zero on failure.
-func (d *Datacenters) Identify(ctx context.Context, server netip.AddrPort) roster.Identity {
+func (d *Datacenters) Identify(ctx context.Context, server netip.AddrPort) agenttags.Identity {
 	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server.String()+pathProbe, nil) // the URL is valid
-	setCluster(req.Header, roster.Identity{Cluster: wan.UnknownCluster})
+	setCluster(req.Header, agenttags.Identity{Cluster: wan.UnknownCluster})
 	resp, err := d.transport.RoundTrip(req)
 	if err != nil {
-		return roster.Identity{}
+		return agenttags.Identity{}
 	}
 	defer resp.Body.Close()
 	id, _ := clusterOf(resp.Header) // a malformed header gives zero
@@ -211,7 +206,7 @@ func (d *Datacenters) Identify(ctx context.Context, server netip.AddrPort) roste
 const bindingWait = 4 * time.Second
 
 // route returns the servers of a datacenter and the identity that they must have.
-func (d *Datacenters) route(ctx context.Context, datacenter, from string) (pool *forward.Pool, id *roster.Identity, err error) {
+func (d *Datacenters) route(ctx context.Context, datacenter, from string) (pool *forward.Pool, id *agenttags.Identity, err error) {
 	d.Await(ctx, bindingWait, func(dir *wan.Directory) bool {
 		if pool, err = dir.Route(datacenter, from); err == nil {
 			id = dir.Identity(datacenter)
@@ -226,9 +221,9 @@ func (d *Datacenters) route(ctx context.Context, datacenter, from string) (pool 
 func (d *Datacenters) RequireAcceptedCluster(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var err error
-		if cluster, _ := strconv.ParseUint(r.Header.Get(headerFromCluster), 16, 64); cluster != 0 {
+		if cluster, _ := strconv.ParseUint(r.Header.Get(header.FromCluster), 16, 64); cluster != 0 {
 			d.View(func(dir *wan.Directory) {
-				err = dir.CheckCaller(r.Header.Get(headerFromDatacenter), raft.ClusterID(cluster))
+				err = dir.CheckCaller(r.Header.Get(header.FromDatacenter), raft.ClusterID(cluster))
 			})
 		}
 		if err != nil {

@@ -10,7 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
+	"praetor/internal/header"
 	"praetor/internal/wan"
 	"praetor/swim"
 )
@@ -23,7 +24,7 @@ func newDatacentersWithDC2(t *testing.T, servers ...*fakeServer) *Datacenters {
 	var members []swim.Member
 	for _, s := range servers { // add one at a time: the newest is tried last
 		m := s.member(s.Addr().String())
-		m.Tags[roster.TagDatacenter] = "dc2"
+		m.Tags[agenttags.TagDatacenter] = "dc2"
 		members = append(members, m)
 		d.Update(members, func(string) time.Duration { return 0 })
 	}
@@ -87,7 +88,7 @@ func TestUnreachableDatacenterErrorListsServers(t *testing.T) {
 }
 
 // A forwarded request must name the datacenter that it comes from. It must not carry
-// the local cluster's ID in headerCluster, because the remote server would reject it as
+// the local cluster's ID in header.Cluster, because the remote server would reject it as
 // meant for another cluster.
 func TestForwardedRequestIdentifiesOrigin(t *testing.T) {
 	var got http.Header
@@ -95,11 +96,11 @@ func TestForwardedRequestIdentifiesOrigin(t *testing.T) {
 	s.onRequest = func(r *http.Request) { got = r.Header }
 	d := newDatacentersWithDC2(t, s)
 	req, _ := http.NewRequest("GET", "/v1/kv/a", nil)
-	req.Header.Set(headerCluster, "c83de47a02c8fed7") // as set by a client agent in this datacenter
-	if _, err := d.Do("dc2", req); err != nil || got.Get(headerCluster) != "" || got.Get(headerFromDatacenter) != "dc1" {
+	req.Header.Set(header.Cluster, "c83de47a02c8fed7") // as set by a client agent in this datacenter
+	if _, err := d.Do("dc2", req); err != nil || got.Get(header.Cluster) != "" || got.Get(header.FromDatacenter) != "dc1" {
 		t.Errorf("Do() = %v with headers %v, want origin dc1 and no cluster header", err, got)
 	}
-	req.Header.Set(headerFromDatacenter, "dc3")
+	req.Header.Set(header.FromDatacenter, "dc3")
 	if _, err := d.Do("dc2", req); !errors.As(err, new(*wan.LoopError)) || s.requests.Load() != 1 {
 		t.Errorf("Do() on an already forwarded request = %v, want a LoopError", err)
 	}

@@ -10,8 +10,9 @@ import (
 	"slices"
 	"time"
 
-	"praetor/internal/driver/forward"
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
+	"praetor/internal/header"
+	"praetor/internal/iopolicy/forward"
 )
 
 // forwarder drives one forward.Request.
@@ -20,7 +21,7 @@ type forwarder struct {
 	pool *forward.Pool
 
 	// Guarded by sender.mu.
-	identity *roster.Identity // required cluster; zero means any; may change while the request waits
+	identity *agenttags.Identity // required cluster; zero means any; may change while the request waits
 	request  forward.Request
 }
 
@@ -54,7 +55,7 @@ func (e *forwardError) Unwrap() (errs []error) {
 
 // forward sends req to the servers in pool until one responds, as directed by package
 // forward. req must have been passed through bufferBody.
-func (s *sender) forward(req *http.Request, pool *forward.Pool, identity *roster.Identity, o forward.Options) (*http.Response, error) {
+func (s *sender) forward(req *http.Request, pool *forward.Pool, identity *agenttags.Identity, o forward.Options) (*http.Response, error) {
 	o.Read, o.Stream, o.Wait = isRead(req), isStream(req), blockingWait(req)
 	start := s.now()
 	f := &forwarder{sender: s, pool: pool, identity: identity, request: pool.NewRequest(start, o)}
@@ -95,8 +96,8 @@ func (s *sender) forward(req *http.Request, pool *forward.Pool, identity *roster
 // eventOf classifies the result of an attempt.
 func eventOf(req *http.Request, resp *http.Response, err error) forward.Event {
 	switch {
-	case err == nil && resp.Header[headerLeaderless] != nil:
-		delete(resp.Header, headerLeaderless)
+	case err == nil && resp.Header[header.Leaderless] != nil:
+		delete(resp.Header, header.Leaderless)
 		return forward.RespondedLeaderless
 	case err == nil:
 		return forward.Responded

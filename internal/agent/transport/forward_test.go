@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"praetor/internal/agent/transport/mux"
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/swim"
 )
 
@@ -50,7 +50,7 @@ func (s *fakeServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (s *fakeServer) member(name string) swim.Member {
 	addr := netip.MustParseAddrPort(s.Addr().String())
 	return swim.Member{Name: name, Addr: addr, State: swim.Alive, Tags: map[string]string{
-		roster.TagRole: roster.RoleServer, roster.TagDatacenter: "dc1", roster.TagPort: fmt.Sprint(addr.Port())}}
+		agenttags.TagRole: agenttags.RoleServer, agenttags.TagDatacenter: "dc1", agenttags.TagPort: fmt.Sprint(addr.Port())}}
 }
 
 // If a server does not respond, a client agent tries the next one. However, it must not

@@ -10,17 +10,10 @@ import (
 	"net/netip"
 	"time"
 
-	"praetor/internal/driver/forward"
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
+	"praetor/internal/header"
+	"praetor/internal/iopolicy/forward"
 	"praetor/internal/state"
-)
-
-// Headers that let agents find a server that has a leader. Older releases ignore the
-// first and never send the others.
-const (
-	headerNoHold     = "X-Praetor-No-Hold"    // request: reject immediately if there is no leader
-	headerLeaderless = "X-Praetor-Leaderless" // response: the server had no leader and appended nothing to its log
-	headerLeaderAge  = "X-Praetor-Leader-Age" // probe response: how long the server has known its leader
 )
 
 const (
@@ -29,7 +22,7 @@ const (
 	maxProbeResponse = 1 << 10 // bytes read from a probe response or a rejection
 )
 
-// headerTrue is the value of a header that serves as a flag, such as headerNoHold.
+// headerTrue is the value of a header that serves as a flag, such as header.NoHold.
 var headerTrue = []string{"1"}
 
 // errLeaderless means that a server rejected an attempt because it has no leader.
@@ -46,14 +39,14 @@ func Leaderless(ctx context.Context) bool { return ctx.Value(leaderlessKey{}) !=
 // function returns the leader's address, or "", and how long it has been known.
 func ReportLeader(leader func() (string, time.Duration), h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header[headerNoHold] != nil {
+		if r.Header[header.NoHold] != nil {
 			switch addr, age := leader(); {
-			case r.URL.Path == pathProbe && r.Header.Get(headerNoHold) == "probe": // exempt from the API's rate limits
-				w.Header().Set(headerLeaderAge, age.String())
+			case r.URL.Path == pathProbe && r.Header.Get(header.NoHold) == "probe": // exempt from the API's rate limits
+				w.Header().Set(header.LeaderAge, age.String())
 				writeJSON(w, addr, nil)
 				return
 			case addr == "":
-				w.Header().Set(headerLeaderless, "1")
+				w.Header().Set(header.Leaderless, "1")
 				r = r.WithContext(context.WithValue(r.Context(), leaderlessKey{}, true))
 			}
 		}
@@ -64,7 +57,7 @@ func ReportLeader(leader func() (string, time.Duration), h http.Handler) http.Ha
 // isRejection reports whether the server rejected the request because it has no leader.
 // The response body remains readable.
 func isRejection(resp *http.Response) bool {
-	if resp.StatusCode != http.StatusInternalServerError || resp.Header[headerLeaderless] == nil {
+	if resp.StatusCode != http.StatusInternalServerError || resp.Header[header.Leaderless] == nil {
 		return false
 	}
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxProbeResponse)) // a read error recurs on the next read
@@ -76,14 +69,14 @@ func isRejection(resp *http.Response) bool {
 }
 
 // probe queries a server for its current leader.
-func (s *sender) probe(identity roster.Identity, server netip.AddrPort) forward.ProbeResult {
+func (s *sender) probe(identity agenttags.Identity, server netip.AddrPort) forward.ProbeResult {
 	ctx, cancel := context.WithTimeout(s.ctx, probeTimeout)
 	defer cancel()
 	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server.String()+pathProbe, nil) // the URL is valid
-	req.Header.Set(headerNoHold, "probe")
+	req.Header.Set(header.NoHold, "probe")
 	setCluster(req.Header, identity)
 	if s.needsACL {
-		req.Header[headerNeedsACL] = headerTrue
+		req.Header[header.NeedsACL] = headerTrue
 	}
 	resp, err := s.transport.RoundTrip(req)
 	if err != nil {
@@ -95,7 +88,7 @@ func (s *sender) probe(identity roster.Identity, server netip.AddrPort) forward.
 	if resp.StatusCode == http.StatusTooManyRequests { // an older server that is rate limiting; assume that it has a leader
 		result = forward.ProbeResult{OK: true, Leader: server}
 	}
-	if result.LeaderAge, err = time.ParseDuration(resp.Header.Get(headerLeaderAge)); err != nil {
+	if result.LeaderAge, err = time.ParseDuration(resp.Header.Get(header.LeaderAge)); err != nil {
 		// A negative age means unknown: older releases do not send the header.
 		result.LeaderAge = -1
 	}

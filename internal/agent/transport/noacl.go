@@ -3,16 +3,8 @@ package transport
 import (
 	"errors"
 	"net/http"
-)
 
-const (
-	// headerNeedsACL marks the requests of a client agent with default_policy deny.
-	// Older releases ignore it.
-	headerNeedsACL = "X-Praetor-Needs-Acl"
-	// headerRejected explains why a server rejected a request with status 421. Together
-	// with headerCluster, that status makes agents of all releases try their next
-	// server.
-	headerRejected = "X-Praetor-Rejected"
+	"praetor/internal/header"
 )
 
 var errNoACL = errors.New("this agent has default_policy deny, but the server does not check tokens; start the server with -secure or " +
@@ -27,12 +19,12 @@ func (s *Servers) RequireACLs() { s.needsACL = true }
 func WithoutACLs(check func() error, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		err := check()
-		if err == nil && r.Header[headerNeedsACL] != nil {
+		if err == nil && r.Header[header.NeedsACL] != nil {
 			err = errNoACL
 		}
 		if err != nil {
-			w.Header().Set(headerCluster, "0")
-			w.Header().Set(headerRejected, err.Error())
+			w.Header().Set(header.Cluster, "0")
+			w.Header().Set(header.Rejected, err.Error())
 			http.Error(w, err.Error(), http.StatusMisdirectedRequest)
 			return
 		}

@@ -7,24 +7,26 @@ import (
 	"net/http"
 	"strconv"
 
+	"praetor/internal/agenttags"
 	"praetor/internal/datadir"
-	"praetor/internal/roster"
+	"praetor/internal/header"
 	"praetor/internal/server"
+	"praetor/internal/serverlist"
 	"praetor/raft"
 )
 
-// clusterFile is the on-disk form of a roster.ClusterIdentity. The ID is hexadecimal so
+// clusterFile is the on-disk form of a serverlist.ClusterIdentity. The ID is hexadecimal so
 // that operators can compare it with gossip tags and server logs, which use the same
 // format.
 type clusterFile struct {
 	Cluster string
 	Epoch   raft.Epoch `json:",omitempty"`
-	Servers []roster.KnownServer
+	Servers []serverlist.KnownServer
 }
 
 // readClusterFile reads which cluster this agent belongs to. If the file does not
 // exist, the agent does not belong to a cluster yet.
-func readClusterFile(d *datadir.Dir) (roster.ClusterIdentity, error) {
+func readClusterFile(d *datadir.Dir) (serverlist.ClusterIdentity, error) {
 	var file clusterFile
 	var cluster uint64
 	_, err := d.Load(datadir.Cluster, func(b []byte) (err error) {
@@ -33,11 +35,11 @@ func readClusterFile(d *datadir.Dir) (roster.ClusterIdentity, error) {
 		}
 		return err
 	})
-	id := roster.Identity{Cluster: raft.ClusterID(cluster), Epoch: file.Epoch}
-	return roster.ClusterIdentity{Identity: id, Servers: file.Servers}, err
+	id := agenttags.Identity{Cluster: raft.ClusterID(cluster), Epoch: file.Epoch}
+	return serverlist.ClusterIdentity{Identity: id, Servers: file.Servers}, err
 }
 
-func writeClusterFile(d *datadir.Dir, identity roster.ClusterIdentity) error {
+func writeClusterFile(d *datadir.Dir, identity serverlist.ClusterIdentity) error {
 	b, err := json.Marshal(clusterFile{strconv.FormatUint(uint64(identity.Cluster), 16), identity.Epoch, identity.Servers})
 	if err != nil {
 		return err
@@ -53,29 +55,21 @@ func (s *Servers) PersistCluster(d *datadir.Dir) (err error) {
 	return err
 }
 
-// These headers of a forwarded request hold the roster.Identity that the sender
-// expects, in hexadecimal. A server with another identity rejects the request with
-// status 421 and its own identity. Older releases ignore the epoch.
-const (
-	headerCluster = "X-Praetor-Cluster"
-	headerEpoch   = "X-Praetor-Epoch"
-)
-
 // setCluster sets the headers for the nonzero fields of id.
-func setCluster(h http.Header, id roster.Identity) {
+func setCluster(h http.Header, id agenttags.Identity) {
 	if id.Cluster != 0 {
-		h[headerCluster] = []string{strconv.FormatUint(uint64(id.Cluster), 16)}
+		h[header.Cluster] = []string{strconv.FormatUint(uint64(id.Cluster), 16)}
 	}
 	if id.Epoch != 0 {
-		h[headerEpoch] = []string{strconv.FormatUint(uint64(id.Epoch), 16)}
+		h[header.Epoch] = []string{strconv.FormatUint(uint64(id.Epoch), 16)}
 	}
 }
 
 // clusterOf is the inverse of setCluster.
-func clusterOf(h http.Header) (roster.Identity, error) {
-	cluster, err1 := strconv.ParseUint(cmp.Or(h.Get(headerCluster), "0"), 16, 64)
-	epoch, err2 := strconv.ParseUint(cmp.Or(h.Get(headerEpoch), "0"), 16, 64)
-	return roster.Identity{Cluster: raft.ClusterID(cluster), Epoch: raft.Epoch(epoch)}, cmp.Or(err1, err2)
+func clusterOf(h http.Header) (agenttags.Identity, error) {
+	cluster, err1 := strconv.ParseUint(cmp.Or(h.Get(header.Cluster), "0"), 16, 64)
+	epoch, err2 := strconv.ParseUint(cmp.Or(h.Get(header.Epoch), "0"), 16, 64)
+	return agenttags.Identity{Cluster: raft.ClusterID(cluster), Epoch: raft.Epoch(epoch)}, cmp.Or(err1, err2)
 }
 
 // errOtherCluster means that a server with a different identity rejected an attempt.
@@ -86,7 +80,7 @@ var errOtherCluster = errors.New("the server belongs to another cluster, or has 
 // request is retried on the next server.
 func misdirectedError(req *http.Request, resp *http.Response) error {
 	err := errOtherCluster
-	if reason := resp.Header.Get(headerRejected); reason != "" {
+	if reason := resp.Header.Get(header.Rejected); reason != "" {
 		err = errors.New(reason)
 	}
 	if isStream(req) {
@@ -102,7 +96,7 @@ func RequireOwnCluster(status func() *server.Status, h http.Handler) http.Handle
 		st := status()
 		if want, err := clusterOf(r.Header); err != nil || !want.Accepts(st.Identity) {
 			setCluster(w.Header(), st.Identity)
-			w.Header().Set(headerCluster, strconv.FormatUint(uint64(st.Cluster), 16)) // even if it is 0
+			w.Header().Set(header.Cluster, strconv.FormatUint(uint64(st.Cluster), 16)) // even if it is 0
 			http.Error(w, errOtherCluster.Error(), http.StatusMisdirectedRequest)
 			return
 		}

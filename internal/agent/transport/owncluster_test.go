@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"praetor/internal/agenttags"
 	"praetor/internal/datadir"
-	"praetor/internal/roster"
 	"praetor/internal/server"
 	"praetor/raft"
 	"praetor/swim"
@@ -29,7 +29,7 @@ func TestClientPersistsClusterIdentity(t *testing.T) {
 	own, other := newFakeServer(t, nil), newFakeServer(t, nil)
 	memberOf := func(p *fakeServer, name, cluster string) swim.Member {
 		m := p.member(name)
-		m.ID, m.Tags[roster.TagCluster] = name, cluster
+		m.ID, m.Tags[agenttags.TagCluster] = name, cluster
 		return m
 	}
 	r := NewServers(t.Context(), plainDialer, "dc1", 0, slog.New(slog.DiscardHandler))
@@ -65,7 +65,7 @@ func TestServerRejectsAgentsOfAnotherCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := &fakeServer{Listener: l, respond: respond}
-		h := RequireOwnCluster(func() *server.Status { return &server.Status{Identity: roster.Identity{Cluster: cluster}} }, p)
+		h := RequireOwnCluster(func() *server.Status { return &server.Status{Identity: agenttags.Identity{Cluster: cluster}} }, p)
 		go NewPort(l, 100, h, nil, slog.New(slog.DiscardHandler)).Run(t.Context())
 		return p
 	}
@@ -75,7 +75,7 @@ func TestServerRejectsAgentsOfAnotherCluster(t *testing.T) {
 	members := func(ps ...*fakeServer) (ms []swim.Member) {
 		for _, p := range ps {
 			m := p.member(p.Addr().String())
-			m.Tags[roster.TagCluster] = "7"
+			m.Tags[agenttags.TagCluster] = "7"
 			ms = append(ms, m)
 		}
 		return ms

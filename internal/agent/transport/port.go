@@ -15,6 +15,7 @@ import (
 	"praetor/internal/agent/limit"
 	"praetor/internal/agent/transport/mux"
 	"praetor/internal/agent/trust"
+	"praetor/internal/header"
 	"praetor/internal/lib/wire"
 	"praetor/internal/server"
 	"praetor/internal/wan"
@@ -233,8 +234,8 @@ func withCaller(ctx context.Context, c net.Conn) context.Context {
 // do not say so.
 func markForeign(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Context().Value(foreignKey{}) == true && r.Header.Get(headerFromDatacenter) == "" {
-			r.Header.Set(headerFromDatacenter, "unknown")
+		if r.Context().Value(foreignKey{}) == true && r.Header.Get(header.FromDatacenter) == "" {
+			r.Header.Set(header.FromDatacenter, "unknown")
 		}
 		h.ServeHTTP(w, r)
 	})

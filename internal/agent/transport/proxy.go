@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"praetor/internal/agent/transport/mux"
+	"praetor/internal/header"
 	"praetor/internal/lib/early"
 	"praetor/internal/lib/gather"
 	"praetor/internal/state"
@@ -45,9 +46,8 @@ func (s *sender) proxy(t http.RoundTripper) http.Handler {
 			return
 		}
 		defer resp.Body.Close()
-		// The client must not mistake a partial response for a complete one. Only an
-		// http.Server is sure to recover from the panic.
-		if err := writeResponse(w, r, resp); err != nil && r.Context().Value(http.ServerContextKey) != nil {
+		// The client must not mistake a partial response for a complete one.
+		if err := writeResponse(w, r, resp); err != nil {
 			panic(http.ErrAbortHandler)
 		}
 	})
@@ -84,7 +84,7 @@ func forwardedHeader(r *http.Request) http.Header {
 		case "Connection", "Keep-Alive", "Proxy-Authenticate", "Proxy-Authorization", "Proxy-Connection",
 			"Te", "Trailer", "Transfer-Encoding", "Upgrade",
 			"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto":
-		case headerCluster, headerEpoch, headerNoHold, headerNeedsACL: // each hop sets its own
+		case header.Cluster, header.Epoch, header.NoHold, header.NeedsACL: // each hop sets its own
 		default:
 			h[name] = values
 		}
@@ -92,7 +92,7 @@ func forwardedHeader(r *http.Request) http.Header {
 	for _, names := range r.Header["Connection"] {
 		for name := range strings.SplitSeq(names, ",") {
 			// A client must not be able to remove the headers that agents add.
-			if name = http.CanonicalHeaderKey(strings.TrimSpace(name)); !strings.HasPrefix(name, "X-Praetor-") {
+			if name = http.CanonicalHeaderKey(strings.TrimSpace(name)); !header.IsPrivate(name) {
 				delete(h, name)
 			}
 		}

@@ -13,7 +13,8 @@ import (
 	"testing"
 
 	"praetor/internal/agent/transport/mux"
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
+	"praetor/internal/header"
 	"praetor/swim"
 )
 
@@ -28,7 +29,7 @@ func startProxy(t *testing.T, ctx context.Context, h http.HandlerFunc) *httptest
 	t.Cleanup(tr.CloseIdleConnections)
 	r.transport = tr
 	addr := netip.MustParseAddrPort(backend.Listener.Addr().String())
-	r.update([]swim.Member{{State: swim.Alive, Addr: netip.AddrPortFrom(addr.Addr(), 1), Tags: roster.ServerTags("dc1", "1", int(addr.Port()))}}, "client")
+	r.update([]swim.Member{{State: swim.Alive, Addr: netip.AddrPortFrom(addr.Addr(), 1), Tags: agenttags.ServerTags("dc1", "1", int(addr.Port()))}}, "client")
 	front := httptest.NewUnstartedServer(r.Proxy())
 	front.Config.BaseContext = func(net.Listener) context.Context { return ctx }
 	front.Start()
@@ -108,7 +109,7 @@ func TestProxyOmitsHopByHopHeaders(t *testing.T) {
 		req, _ := http.NewRequest("PUT", s.URL+"/v1/kv/a", strings.NewReader(strings.Repeat("x", size)))
 		req.Header = http.Header{
 			"Connection": {"close, x-private"}, "X-Private": {"1"}, "Keep-Alive": {"1"},
-			"X-Forwarded-For": {"192.0.2.1"}, headerNoHold: {"1"}, "X-Consul-Token": {"secret"},
+			"X-Forwarded-For": {"192.0.2.1"}, header.NoHold: {"1"}, "X-Consul-Token": {"secret"},
 		}
 		resp, err := http.DefaultClient.Do(req)
 		if err != nil {

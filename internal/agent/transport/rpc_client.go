@@ -17,8 +17,9 @@ import (
 	"praetor/catalog"
 	"praetor/dns"
 	"praetor/internal/access"
+	"praetor/internal/header"
 	"praetor/internal/lib/wire"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 	"praetor/internal/state"
 	"praetor/swim/coordinate"
 )
@@ -35,7 +36,7 @@ func (s *Servers) fetch(ctx context.Context, method, path string, body []byte) (
 	}
 	access.FromContext(ctx).AddTo(req.Header)
 	if age, ok := state.MaxStale(ctx); ok {
-		req.Header.Set(headerMaxStale, age.String())
+		req.Header.Set(header.MaxStale, age.String())
 	}
 	resp, err := s.RoundTrip(req)
 	if err != nil {
@@ -54,7 +55,7 @@ func (s *Servers) fetch(ctx context.Context, method, path string, body []byte) (
 	if resp.StatusCode != http.StatusOK {
 		return nil, access.ErrorFromResponse(resp.StatusCode, string(b))
 	}
-	if text := resp.Header.Get(headerStaleness); text != "" {
+	if text := resp.Header.Get(header.Staleness); text != "" {
 		age, _ := time.ParseDuration(text)
 		state.ReportStaleness(ctx, age)
 	}
@@ -77,7 +78,7 @@ func (s *Servers) Write(ctx context.Context, cmd []byte) (res state.Result, err 
 }
 
 // NodeEntries implements Cluster.
-func (s *Servers) NodeEntries(ctx context.Context, node string) (v local.View, err error) {
+func (s *Servers) NodeEntries(ctx context.Context, node string) (v localcatalog.View, err error) {
 	err = s.do(ctx, http.MethodGet, pathNodeEntries+url.PathEscape(node), nil, &v)
 	return v, err
 }

@@ -14,6 +14,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/acl"
+	"praetor/internal/header"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/wire"
 	"praetor/internal/state"
@@ -24,19 +25,12 @@ import (
 const (
 	pathWrite       = "/internal/write"       // POST a command; returns a state.Result
 	pathCoordinate  = "/internal/locate"      // POST a node's name and coordinate; returns true
-	pathNodeEntries = "/internal/registered/" // GET a node's local.View
+	pathNodeEntries = "/internal/registered/" // GET a node's localcatalog.View
 	pathNode        = "/internal/node/"       // GET a node, for DNS
 	pathService     = "/internal/service/"    // GET a service's instances, for DNS; see serviceHandler
 	pathQuery       = "/internal/query"       // GET the result of a prepared query, for DNS
 	pathAddress     = "/internal/address/"    // GET the nodes at an address, for DNS
 )
-
-// headerMaxStale carries the limit set by state.WithMaxStale. Older releases ignore it.
-const headerMaxStale = "X-Praetor-Max-Stale"
-
-// headerStaleness carries the age passed to state.ReportStaleness. Older releases do not
-// send it.
-const headerStaleness = "X-Praetor-Staleness"
 
 // Handler returns the handler for forwarded requests. It passes user requests to
 // apiHandler, and serves the agents' internal requests from cluster.
@@ -82,15 +76,15 @@ func Handler(apiHandler http.Handler, cluster Cluster, datacenter string, random
 			apiHandler.ServeHTTP(w, r)
 			return
 		}
-		if r.Header[headerFromDatacenter] != nil { // other datacenters use only the HTTP API
+		if r.Header[header.FromDatacenter] != nil { // other datacenters use only the HTTP API
 			http.NotFound(w, r)
 			return
 		}
-		if age, err := time.ParseDuration(r.Header.Get(headerMaxStale)); err == nil {
+		if age, err := time.ParseDuration(r.Header.Get(header.MaxStale)); err == nil {
 			var oldest time.Duration // a query that fails over reads from several servers
 			report := func(age time.Duration) {
 				oldest = max(oldest, age)
-				w.Header().Set(headerStaleness, oldest.String())
+				w.Header().Set(header.Staleness, oldest.String())
 			}
 			r = r.WithContext(state.OnStaleness(state.WithMaxStale(r.Context(), age), report))
 		}

@@ -11,7 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
+	"praetor/internal/header"
 )
 
 // sender sends requests to servers.
@@ -34,7 +35,7 @@ func (s *sender) now() time.Duration { return time.Since(s.start) }
 // attempt sends req to one server, and gives up when ctx is done. identity is the
 // cluster that the server must belong to; zero means any. If mayReject is set, a server
 // without a leader rejects the request instead of waiting for one.
-func (s *sender) attempt(ctx context.Context, req *http.Request, identity roster.Identity, server netip.AddrPort, mayReject bool) (*http.Response, error) {
+func (s *sender) attempt(ctx context.Context, req *http.Request, identity agenttags.Identity, server netip.AddrPort, mayReject bool) (*http.Response, error) {
 	attempt := req.WithContext(ctx) // a shallow copy is cheaper than Clone
 	attempt.URL = &url.URL{Scheme: "http", Host: server.String(), Path: req.URL.Path, RawPath: req.URL.RawPath, RawQuery: req.URL.RawQuery}
 	attempt.Header = forwardedHeader(req)
@@ -42,17 +43,17 @@ func (s *sender) attempt(ctx context.Context, req *http.Request, identity roster
 	attempt.Close = false // other requests share the connection
 	setCluster(attempt.Header, identity)
 	if s.needsACL {
-		attempt.Header[headerNeedsACL] = headerTrue
+		attempt.Header[header.NeedsACL] = headerTrue
 	}
 	if mayReject {
-		attempt.Header[headerNoHold] = headerTrue
+		attempt.Header[header.NoHold] = headerTrue
 	}
 	resp, err := s.transport.RoundTrip(attempt)
 	if err == nil && mayReject && isRejection(resp) {
 		resp.Body.Close()
 		return nil, errLeaderless
 	}
-	if err == nil && resp.StatusCode == http.StatusMisdirectedRequest && resp.Header.Get(headerCluster) != "" {
+	if err == nil && resp.StatusCode == http.StatusMisdirectedRequest && resp.Header.Get(header.Cluster) != "" {
 		resp.Body.Close()
 		err = misdirectedError(req, resp)
 	}

@@ -11,10 +11,11 @@ import (
 	"time"
 
 	"praetor/dns"
+	"praetor/internal/agenttags"
 	"praetor/internal/datadir"
-	"praetor/internal/driver/forward"
-	"praetor/internal/local"
-	"praetor/internal/roster"
+	"praetor/internal/iopolicy/forward"
+	"praetor/internal/localcatalog"
+	"praetor/internal/serverlist"
 	"praetor/internal/state"
 	"praetor/swim"
 	"praetor/swim/coordinate"
@@ -30,7 +31,7 @@ type Cluster interface {
 	// Write appends a command to the replicated log.
 	Write(ctx context.Context, cmd []byte) (state.Result, error)
 	// NodeEntries returns a node's entries in the catalog. The result is never stale.
-	NodeEntries(ctx context.Context, node string) (local.View, error)
+	NodeEntries(ctx context.Context, node string) (localcatalog.View, error)
 	// UpdateCoordinate reports the network coordinate of a node. The report may be
 	// lost.
 	UpdateCoordinate(ctx context.Context, node string, coord coordinate.Coordinate) error
@@ -55,13 +56,13 @@ type Servers struct {
 	changed chan []swim.Member // the latest members, until Run receives them
 
 	// OnUpdate, if set before Run, is called with each new list before requests use it.
-	OnUpdate func(members []swim.Member, old, next *roster.ServerList)
+	OnUpdate func(members []swim.Member, old, next *serverlist.List)
 
 	sent, failed atomic.Uint64             // request counters
 	lostAt       atomic.Pointer[time.Time] // see LostAt
 
 	// Guarded by sender.mu.
-	list  roster.ServerList
+	list  serverlist.List
 	pool  forward.Pool
 	known chan struct{} // closed when the first server is known
 }
@@ -86,7 +87,7 @@ func (s *Servers) Await(ctx context.Context) {
 }
 
 // Servers returns the live servers, and the cluster that they must belong to.
-func (s *Servers) Servers() (identity roster.Identity, addrs []netip.AddrPort) {
+func (s *Servers) Servers() (identity agenttags.Identity, addrs []netip.AddrPort) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.list.OwnCluster.Identity, s.list.Addrs()

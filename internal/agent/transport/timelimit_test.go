@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/internal/state"
 	"praetor/swim"
 )
@@ -61,7 +61,7 @@ func TestRetriedBlockingQueryKeepsDeadline(t *testing.T) {
 
 func dc2Server(addr string) swim.Member {
 	addrPort := netip.MustParseAddrPort(addr)
-	return swim.Member{Name: addr, Addr: addrPort, State: swim.Alive, Tags: roster.ServerTags("dc2", "1", int(addrPort.Port()))}
+	return swim.Member{Name: addr, Addr: addrPort, State: swim.Alive, Tags: agenttags.ServerTags("dc2", "1", int(addrPort.Port()))}
 }
 
 // No server responds, so the request stays on the first server until it times out. A
@@ -123,7 +123,7 @@ func TestRequestsToUnreachableDatacenterAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, _ := newUnresponsiveDC2(t)
 		other := dc2Server("10.0.0.6:8300")
-		other.Tags[roster.TagDatacenter] = "dc3"
+		other.Tags[agenttags.TagDatacenter] = "dc3"
 		d.Update([]swim.Member{dc2Server("10.0.0.4:8300"), other}, func(string) time.Duration { return 0 })
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -163,7 +163,7 @@ func TestOnlyUnansweredRequestsCountAsFailed(t *testing.T) {
 				<-req.Context().Done()
 				return nil, req.Context().Err()
 			})
-			s.update([]swim.Member{{State: swim.Alive, Addr: netip.MustParseAddrPort("127.0.0.1:1"), Tags: roster.ServerTags("dc1", "1", 1)}}, "client")
+			s.update([]swim.Member{{State: swim.Alive, Addr: netip.MustParseAddrPort("127.0.0.1:1"), Tags: agenttags.ServerTags("dc1", "1", 1)}}, "client")
 			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 			defer cancel()
 			if test.hangUp {

@@ -6,7 +6,7 @@ import (
 	"crypto/tls"
 	"net/netip"
 
-	"praetor/internal/roster"
+	"praetor/internal/agenttags"
 	"praetor/swim"
 	"praetor/swim/keyring"
 )
@@ -36,7 +36,7 @@ func needsPlaintext(m swim.Member) bool { return m.State.Live() && m.Tags[Tag] =
 // which may have taken over the address.
 func (p Pool) serverAt(addr netip.AddrPort) (found swim.Member, ok bool) {
 	for _, m := range p.Members() {
-		if m.Addr.Addr() == addr.Addr() && roster.ParseAgent(m).Addr == addr && (!ok || m.State.Live()) {
+		if m.Addr.Addr() == addr.Addr() && agenttags.ParseAgent(m).Addr == addr && (!ok || m.State.Live()) {
 			found, ok = m, true
 		}
 	}

@@ -32,7 +32,7 @@ func readLayers(text string) map[string]int {
 // cores lists the packages that are deterministic state machines, or helpers for them.
 // Their subdirectories are not cores unless they are also listed.
 var cores = []string{
-	"raft", "internal/smallraft", "swim", "swim/coordinate", "swim/keyring", "kv", "catalog", "internal/state", "internal/history", "internal/acl", "internal/lib/hcl", "internal/lib/spelling", "internal/server", "internal/roster", "internal/security", "internal/guard", "internal/lib/shell", "internal/wan", "internal/driver/blocking", "internal/driver/join", "internal/driver/forward", "internal/lib/radix", "internal/lib/wire", "internal/lib/tracepoint", "internal/local", "sim/disk",
+	"raft", "internal/smallraft", "swim", "swim/coordinate", "swim/keyring", "kv", "catalog", "internal/state", "internal/history", "internal/acl", "internal/lib/hcl", "internal/lib/spelling", "internal/server", "internal/agenttags", "internal/serverlist", "internal/security", "internal/guard", "internal/lib/shell", "internal/wan", "internal/iopolicy/blocking", "internal/iopolicy/join", "internal/iopolicy/forward", "internal/lib/radix", "internal/lib/wire", "internal/lib/tracepoint", "internal/localcatalog", "sim/disk",
 }
 
 func isCore(dir string) bool { return slices.Contains(cores, dir) }

@@ -8,7 +8,7 @@ import (
 
 // agentCode lists the packages that run inside an agent. Their subpackages are
 // included.
-var agentCode = []string{"api", "dns", "ui", "internal/access", "internal/agent", "internal/local"}
+var agentCode = []string{"api", "dns", "ui", "internal/access", "internal/agent", "internal/localcatalog"}
 
 // nonAgentCode lists the subpackages of agentCode that only other programs use.
 var nonAgentCode = []string{"api/apitest", "api/client", "api/conformance", "internal/agent/pki"}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 	"praetor/sim/kernel"
 	"praetor/sim/scenario"
 )
@@ -64,19 +64,19 @@ func (s *Set) addServices(n, numNames int, changeInterval time.Duration) error {
 }
 
 // randomService returns a service definition with a random health check.
-func randomService(r *rand.Rand, name, id string) local.Service {
-	c := local.Check{Probe: local.Probe{Kind: local.KindTTL, TTL: time.Duration(5+r.IntN(10)) * time.Second}}
+func randomService(r *rand.Rand, name, id string) localcatalog.Service {
+	c := localcatalog.Check{Probe: localcatalog.Probe{Kind: localcatalog.KindTTL, TTL: time.Duration(5+r.IntN(10)) * time.Second}}
 	if r.IntN(2) == 0 {
 		interval := time.Duration(1+r.IntN(10)) * time.Second
-		c.Probe = local.Probe{Kind: local.KindHTTP, Target: "http://localhost/health", Interval: interval, Timeout: interval}
+		c.Probe = localcatalog.Probe{Kind: localcatalog.KindHTTP, Target: "http://localhost/health", Interval: interval, Timeout: interval}
 	}
 	if r.IntN(3) == 0 {
-		c.Policy.DeregisterAfter = local.MinDeregisterAfter
+		c.Policy.DeregisterAfter = localcatalog.MinDeregisterAfter
 	}
-	if c.Probe.Kind == local.KindHTTP && r.IntN(3) == 0 {
+	if c.Probe.Kind == localcatalog.KindHTTP && r.IntN(3) == 0 {
 		c.Policy.FailuresBeforeCritical, c.Policy.SuccessBeforePassing = 1+r.IntN(2), 1+r.IntN(2)
 	}
-	return local.Service{Spec: catalog.Service{Service: name, ID: id}, Checks: []local.Check{c}}
+	return localcatalog.Service{Spec: catalog.Service{Service: name, ID: id}, Checks: []localcatalog.Check{c}}
 }
 
 func (o *operator) scheduleNext() {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"praetor/internal/acl"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 	"praetor/internal/server"
 	"praetor/sim/check"
 	"praetor/sim/history"
@@ -62,7 +62,7 @@ type Cluster interface {
 	ExecuteQuery(via check.Host, query string, rng *rand.Rand, done func(check.Answer))
 	// Install starts a service instance on a host, and registers it as soon as the
 	// host's agent is running.
-	Install(on check.Host, def local.Service) (Service, error)
+	Install(on check.Host, def localcatalog.Service) (Service, error)
 	// NewAuthenticator returns an Authenticator whose token caches are empty.
 	NewAuthenticator(trust acl.CachePolicy) Authenticator
 }

@@ -13,13 +13,13 @@ import (
 	"time"
 
 	"praetor/api"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 // Service converts and normalizes a service and its checks. The warnings describe any
 // values that were adjusted. The error explains why the definition is unusable.
-func Service(d api.ServiceDefinition, from local.Source) (local.Service, []string, error) {
-	s := local.Service{Spec: d.Spec(), Source: from}
+func Service(d api.ServiceDefinition, from localcatalog.Source) (localcatalog.Service, []string, error) {
+	s := localcatalog.Service{Spec: d.Spec(), Source: from}
 	var w warnings
 	for _, c := range d.Checks {
 		lc, err := checkFrom(c, from, &w)
@@ -33,7 +33,7 @@ func Service(d api.ServiceDefinition, from local.Source) (local.Service, []strin
 }
 
 // Check is like Service, for a standalone check.
-func Check(d api.CheckDefinition, from local.Source) (local.Check, []string, error) {
+func Check(d api.CheckDefinition, from localcatalog.Source) (localcatalog.Check, []string, error) {
 	var w warnings
 	c, err := checkFrom(d, from, &w)
 	if err != nil {
@@ -63,14 +63,14 @@ func (w *warnings) optionalDuration(field string, d time.Duration) time.Duration
 	return max(d, 0)
 }
 
-func checkFrom(d api.CheckDefinition, from local.Source, w *warnings) (local.Check, error) {
+func checkFrom(d api.CheckDefinition, from localcatalog.Source, w *warnings) (localcatalog.Check, error) {
 	const maxValue = 1 << 30
 	p, err := probeFrom(d)
 	p.Timeout = w.optionalDuration("timeout", p.Timeout)
-	return local.Check{
+	return localcatalog.Check{
 		ID: d.ID, Name: d.Name, Notes: d.Notes, ServiceID: d.ServiceID, Status: strings.ToLower(d.Status),
 		Probe: p,
-		Policy: local.Policy{
+		Policy: localcatalog.Policy{
 			SuccessBeforePassing:   w.clamp("success_before_passing", d.SuccessBeforePassing, 0, maxValue),
 			FailuresBeforeWarning:  w.clamp("failures_before_warning", d.FailuresBeforeWarning, 0, maxValue),
 			FailuresBeforeCritical: w.clamp("failures_before_critical", d.FailuresBeforeCritical, 0, maxValue),
@@ -83,27 +83,27 @@ func checkFrom(d api.CheckDefinition, from local.Source, w *warnings) (local.Che
 
 // probeFrom determines the kind of a check. The definition must specify exactly one
 // kind.
-func probeFrom(d api.CheckDefinition) (local.Probe, error) {
-	p := local.Probe{
+func probeFrom(d api.CheckDefinition) (localcatalog.Probe, error) {
+	p := localcatalog.Probe{
 		Interval: time.Duration(d.Interval), Timeout: time.Duration(d.Timeout), TTL: time.Duration(d.TTL),
 	}
 	kinds := 0
-	addKind := func(isSet bool, k local.Kind, target string) {
+	addKind := func(isSet bool, k localcatalog.Kind, target string) {
 		if isSet {
 			kinds++
 			p.Kind, p.Target = k, target
 		}
 	}
-	addKind(d.TTL != 0, local.KindTTL, "")
-	addKind(d.Container != "", local.KindDocker, d.Container)
-	addKind(d.Container == "" && (d.Script != "" || len(d.Args) > 0), local.KindScript, "")
-	addKind(d.HTTP != "", local.KindHTTP, d.HTTP)
-	addKind(d.TCP != "", local.KindTCP, d.TCP)
-	addKind(d.UDP != "", local.KindUDP, d.UDP)
-	addKind(d.GRPC != "", local.KindGRPC, d.GRPC)
-	addKind(d.H2PING != "", local.KindH2Ping, d.H2PING)
-	addKind(d.AliasService != "" && d.AliasNode == "", local.KindAlias, d.AliasService)
-	addKind(d.AliasNode != "", local.KindNodeAlias, d.AliasService)
+	addKind(d.TTL != 0, localcatalog.KindTTL, "")
+	addKind(d.Container != "", localcatalog.KindDocker, d.Container)
+	addKind(d.Container == "" && (d.Script != "" || len(d.Args) > 0), localcatalog.KindScript, "")
+	addKind(d.HTTP != "", localcatalog.KindHTTP, d.HTTP)
+	addKind(d.TCP != "", localcatalog.KindTCP, d.TCP)
+	addKind(d.UDP != "", localcatalog.KindUDP, d.UDP)
+	addKind(d.GRPC != "", localcatalog.KindGRPC, d.GRPC)
+	addKind(d.H2PING != "", localcatalog.KindH2Ping, d.H2PING)
+	addKind(d.AliasService != "" && d.AliasNode == "", localcatalog.KindAlias, d.AliasService)
+	addKind(d.AliasNode != "", localcatalog.KindNodeAlias, d.AliasService)
 	if kinds != 1 {
 		return p, fmt.Errorf("a check needs exactly one of TTL, Args, HTTP, TCP, UDP, GRPC, H2PING and AliasService; this one has %d", kinds)
 	}
@@ -111,7 +111,7 @@ func probeFrom(d api.CheckDefinition) (local.Probe, error) {
 	if d.Script != "" {
 		p.Args = []string{cmp.Or(d.Shell, "/bin/sh"), "-c", d.Script}
 	}
-	p.Request = local.Request{Method: d.Method, Header: d.Header, Body: d.Body, NoRedirect: d.NoRedirect}
-	p.TLS = local.TLS{Use: d.GRPC != "" && d.GRPCUseTLS || d.TCP != "" && d.TCPUseTLS || d.H2PING != "" && (d.H2PingUseTLS == nil || *d.H2PingUseTLS), SkipVerify: d.TLSSkipVerify, ServerName: d.TLSServerName}
+	p.Request = localcatalog.Request{Method: d.Method, Header: d.Header, Body: d.Body, NoRedirect: d.NoRedirect}
+	p.TLS = localcatalog.TLS{Use: d.GRPC != "" && d.GRPCUseTLS || d.TCP != "" && d.TCPUseTLS || d.H2PING != "" && (d.H2PingUseTLS == nil || *d.H2PingUseTLS), SkipVerify: d.TLSSkipVerify, ServerName: d.TLSServerName}
 	return p, nil
 }

@@ -7,13 +7,13 @@ import (
 	"strings"
 
 	"praetor/catalog"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 // nodeAlias returns the worst status among the checks of a node and of one of its
 // services. It ignores other alias checks, because two aliases that follow each other
 // would stay critical forever.
-func (r *Runner) nodeAlias(ctx context.Context, def local.Check) (status, output string) {
+func (r *Runner) nodeAlias(ctx context.Context, def localcatalog.Check) (status, output string) {
 	p := &def.Probe
 	v, err := r.opt.FetchAliasedNode(ctx, def)
 	switch {
@@ -27,8 +27,8 @@ func (r *Runner) nodeAlias(ctx context.Context, def local.Check) (status, output
 	status = catalog.Passing
 	var reasons []string
 	for _, c := range v.Checks {
-		if (c.ServiceID == "" || c.ServiceID == p.Target) && c.Type != string(local.KindAlias) && c.Status != catalog.Passing {
-			status = local.WorseStatus(status, c.Status)
+		if (c.ServiceID == "" || c.ServiceID == p.Target) && c.Type != string(localcatalog.KindAlias) && c.Status != catalog.Passing {
+			status = localcatalog.WorseStatus(status, c.Status)
 			reasons = append(reasons, c.CheckID+" is "+c.Status)
 		}
 	}

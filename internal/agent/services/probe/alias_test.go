@@ -6,18 +6,18 @@ import (
 	"testing"
 
 	"praetor/catalog"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 func TestAliasFollowsRemoteNode(t *testing.T) {
-	r := New(Options{FetchAliasedNode: func(_ context.Context, c local.Check) (local.View, error) {
+	r := New(Options{FetchAliasedNode: func(_ context.Context, c localcatalog.Check) (localcatalog.View, error) {
 		switch c.Probe.Node {
 		case "far":
-			return local.View{}, errors.New("no leader")
+			return localcatalog.View{}, errors.New("no leader")
 		case "gone":
-			return local.View{}, nil
+			return localcatalog.View{}, nil
 		}
-		return local.View{Node: &catalog.Node{}, Services: []*catalog.Service{{ID: "db"}, {ID: "web"}}, Checks: []*catalog.Check{
+		return localcatalog.View{Node: &catalog.Node{}, Services: []*catalog.Service{{ID: "db"}, {ID: "web"}}, Checks: []*catalog.Check{
 			{CheckID: "disk", Status: catalog.Warning},
 			{CheckID: "back", Status: catalog.Critical, Type: "alias"},
 			{CheckID: "port", Status: catalog.Critical, ServiceID: "db"},
@@ -31,7 +31,7 @@ func TestAliasFollowsRemoteNode(t *testing.T) {
 		{"gone", "", "critical: Node gone could not be found"},
 		{"far", "", "critical: Node far could not be looked up: no leader"},
 	} {
-		status, output := r.nodeAlias(t.Context(), local.Check{Probe: local.Probe{Node: c.node, Target: c.service}})
+		status, output := r.nodeAlias(t.Context(), localcatalog.Check{Probe: localcatalog.Probe{Node: c.node, Target: c.service}})
 		if got := status + ": " + output; got != c.want {
 			t.Errorf("nodeAlias(%s, %s) = %q, want %q", c.node, c.service, got, c.want)
 		}

@@ -1,4 +1,4 @@
-// Package probe runs health checks. It performs only the I/O; package local decides
+// Package probe runs health checks. It performs only the I/O; package localcatalog decides
 // what the results mean for a service.
 //
 // A [Runner] has one goroutine per check. The first run starts at a random time within

@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"praetor/catalog"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 // dockerCheck runs a command in a container. As with a script, the exit code
@@ -36,7 +36,7 @@ import (
 //
 // A command that times out keeps running in the container, because the API has no way
 // to stop it. Source: Docker Engine API, sections Exec and ContainerAttach.
-func (pr prober) dockerCheck(ctx context.Context, host string, p *local.Probe, limit int) (status, output string) {
+func (pr prober) dockerCheck(ctx context.Context, host string, p *localcatalog.Probe, limit int) (status, output string) {
 	out := &tail{limit: limit}
 	code, err := pr.newDocker(host).run(ctx, p, out)
 	switch {
@@ -75,7 +75,7 @@ func (pr prober) newDocker(host string) *dockerClient {
 
 // run runs the command to completion, writes its output to w, and returns its exit
 // code.
-func (d *dockerClient) run(ctx context.Context, p *local.Probe, w io.Writer) (code int, err error) {
+func (d *dockerClient) run(ctx context.Context, p *localcatalog.Probe, w io.Writer) (code int, err error) {
 	d.detectVersion(ctx)
 	var created struct{ ID string }
 	command := map[string]any{"Cmd": p.Args, "AttachStdout": true, "AttachStderr": true}

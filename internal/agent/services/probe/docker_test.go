@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"praetor/catalog"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 // frame returns a frame of a container's output.
@@ -86,7 +86,7 @@ func TestDockerExitCodeDeterminesStatus(t *testing.T) {
 		{"web", []string{"exit", "null", "half"}, catalog.Critical, "Docker check in web: the command has no exit code\nhalf"},
 		{"db", []string{"exit", "0"}, catalog.Critical, `Docker check in db: 404 Not Found: {"message":"No such container: db"}`},
 	} {
-		status, output := testProber.dockerCheck(t.Context(), host, &local.Probe{Target: c.container, Args: c.args}, 200)
+		status, output := testProber.dockerCheck(t.Context(), host, &localcatalog.Probe{Target: c.container, Args: c.args}, 200)
 		if status != c.status || output != c.output {
 			t.Errorf("%s %q: got %s %q, want %s %q", c.container, c.args, status, output, c.status, c.output)
 		}
@@ -97,11 +97,11 @@ func TestHangingDockerCheckIsCritical(t *testing.T) {
 	host := fakeDocker(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	out := &cancelOnWrite{tail: tail{limit: 200}, cancel: cancel}
-	_, err := testProber.newDocker(host).run(ctx, &local.Probe{Target: "web", Args: []string{"hang", "0", "begun"}}, out)
+	_, err := testProber.newDocker(host).run(ctx, &localcatalog.Probe{Target: "web", Args: []string{"hang", "0", "begun"}}, out)
 	if err == nil || out.String() != "begun" {
 		t.Errorf("run() = %v with output %q, want an error and the partial output", err, out)
 	}
-	if status, output := testProber.dockerCheck(t.Context(), "unix:///nowhere", &local.Probe{Target: "web"}, 200); status != catalog.Critical || !strings.Contains(output, "/nowhere") {
+	if status, output := testProber.dockerCheck(t.Context(), "unix:///nowhere", &localcatalog.Probe{Target: "web"}, 200); status != catalog.Critical || !strings.Contains(output, "/nowhere") {
 		t.Errorf("without a daemon: got %s %q, want critical with the socket path", status, output)
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/lib/wire"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 // grpcCheck queries the standard gRPC health service (grpc.health.v1.Health). gRPC is
@@ -27,7 +27,7 @@ import (
 //	HealthCheckResponse  field 1, enum:   0x08, 1 is SERVING
 //
 // Source: grpc/doc/PROTOCOL-HTTP2.md, grpc/doc/health-checking.md.
-func (pr prober) grpcCheck(ctx context.Context, p *local.Probe) (status, output string) {
+func (pr prober) grpcCheck(ctx context.Context, p *localcatalog.Probe) (status, output string) {
 	addr, service, _ := strings.Cut(p.Target, "/")
 	fail := func(err error) (string, string) {
 		return catalog.Critical, fmt.Sprintf("gRPC check %s: %v", p.Target, err)

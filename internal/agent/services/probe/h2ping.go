@@ -11,7 +11,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/lib/network"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 // h2pingCheck sends an HTTP/2 PING frame and waits for its echo. This shows that the
@@ -24,7 +24,7 @@ import (
 //	+--------+------+-------+--------+---------+
 //
 // Source: RFC 9113, sections 3.4 (preface), 4.1 (frames) and 6.7 (PING).
-func (pr prober) h2pingCheck(ctx context.Context, p *local.Probe) (status, output string) {
+func (pr prober) h2pingCheck(ctx context.Context, p *localcatalog.Probe) (status, output string) {
 	if err := pr.h2ping(ctx, p); err != nil {
 		return catalog.Critical, fmt.Sprintf("HTTP/2 ping %s: %v", p.Target, err)
 	}
@@ -49,7 +49,7 @@ const (
 	maxFramesBeforeEcho = 100      // frames that may arrive before the echo
 )
 
-func (pr prober) h2ping(ctx context.Context, p *local.Probe) error {
+func (pr prober) h2ping(ctx context.Context, p *localcatalog.Probe) error {
 	conn, err := pr.dialH2(ctx, p)
 	if err != nil {
 		return err
@@ -65,7 +65,7 @@ func (pr prober) h2ping(ctx context.Context, p *local.Probe) error {
 
 // dialH2 connects to the target. With TLS, it verifies that the server negotiates
 // HTTP/2. Without TLS, the client must assume HTTP/2 support (section 3.3).
-func (pr prober) dialH2(ctx context.Context, p *local.Probe) (net.Conn, error) {
+func (pr prober) dialH2(ctx context.Context, p *localcatalog.Probe) (net.Conn, error) {
 	if !p.TLS.Use {
 		return pr.net.DialContext(ctx, "tcp", p.Target)
 	}

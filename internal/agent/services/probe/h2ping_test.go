@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"praetor/catalog"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 func TestH2PingCheck(t *testing.T) {
@@ -29,23 +29,23 @@ func TestH2PingCheck(t *testing.T) {
 	http1TLS := httptest.NewTLSServer(http.NotFoundHandler())
 	defer http1TLS.Close()
 
-	insecure := local.TLS{Use: true, SkipVerify: true}
+	insecure := localcatalog.TLS{Use: true, SkipVerify: true}
 	for _, c := range []struct {
 		name, url string
-		tls       local.TLS
+		tls       localcatalog.TLS
 		status    string
 		output    string
 	}{
-		{"cleartext", h2Cleartext.URL, local.TLS{}, catalog.Passing, ": success"},
+		{"cleartext", h2Cleartext.URL, localcatalog.TLS{}, catalog.Passing, ": success"},
 		{"TLS", h2TLS.URL, insecure, catalog.Passing, ": success"},
-		{"untrusted certificate", h2TLS.URL, local.TLS{Use: true}, catalog.Critical, "certificate"},
+		{"untrusted certificate", h2TLS.URL, localcatalog.TLS{Use: true}, catalog.Critical, "certificate"},
 		{"TLS to a cleartext server", h2Cleartext.URL, insecure, catalog.Critical, "EOF|reset"},
-		{"cleartext to HTTP/1", http1.URL, local.TLS{}, catalog.Critical, "not HTTP/2"},
+		{"cleartext to HTTP/1", http1.URL, localcatalog.TLS{}, catalog.Critical, "not HTTP/2"},
 		{"TLS to HTTP/1", http1TLS.URL, insecure, catalog.Critical, "no application protocol|not HTTP/2"},
-		{"no listener", "http://127.0.0.1:1", local.TLS{}, catalog.Critical, "refused"},
+		{"no listener", "http://127.0.0.1:1", localcatalog.TLS{}, catalog.Critical, "refused"},
 	} {
 		_, addr, _ := strings.Cut(c.url, "://")
-		status, output := testProber.h2pingCheck(t.Context(), &local.Probe{Target: addr, TLS: c.tls})
+		status, output := testProber.h2pingCheck(t.Context(), &localcatalog.Probe{Target: addr, TLS: c.tls})
 		matched := false
 		for _, part := range strings.Split(c.output, "|") {
 			matched = matched || strings.Contains(output, part)

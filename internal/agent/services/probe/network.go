@@ -17,7 +17,7 @@ import (
 	"praetor/catalog"
 	"praetor/internal/lib/network"
 	"praetor/internal/lib/redact"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 // maxHeaderBytes is the maximum size of a response header.
@@ -25,7 +25,7 @@ const maxHeaderBytes = 64 << 10
 
 // httpCheck sends the request and maps the response code to a check status. It follows
 // up to ten redirects, unless the definition disables them.
-func (pr prober) httpCheck(ctx context.Context, p *local.Probe, limit int) (status, output string) {
+func (pr prober) httpCheck(ctx context.Context, p *localcatalog.Probe, limit int) (status, output string) {
 	method := p.Request.Method
 	if method == "" {
 		method = http.MethodGet
@@ -73,7 +73,7 @@ func (pr prober) httpCheck(ctx context.Context, p *local.Probe, limit int) (stat
 // check must detect whether the service accepts new connections. It honors the agent's
 // HTTP_PROXY, HTTPS_PROXY and NO_PROXY environment variables. Targets on this machine
 // bypass the proxy.
-func (pr prober) transport(t local.TLS) *http.Transport {
+func (pr prober) transport(t localcatalog.TLS) *http.Transport {
 	return &http.Transport{
 		Proxy:                  http.ProxyFromEnvironment,
 		DialContext:            pr.net.DialContext,
@@ -83,7 +83,7 @@ func (pr prober) transport(t local.TLS) *http.Transport {
 	}
 }
 
-func (pr prober) tlsConfig(t local.TLS) *tls.Config {
+func (pr prober) tlsConfig(t localcatalog.TLS) *tls.Config {
 	c := &tls.Config{}
 	if pr.tls != nil {
 		c = pr.tls()
@@ -94,7 +94,7 @@ func (pr prober) tlsConfig(t local.TLS) *tls.Config {
 
 // tcpCheck connects to the target. If a name has several addresses, connecting to any
 // one of them is enough.
-func (pr prober) tcpCheck(ctx context.Context, p *local.Probe) (status, output string) {
+func (pr prober) tcpCheck(ctx context.Context, p *localcatalog.Probe) (status, output string) {
 	var conn net.Conn
 	var err error
 	if p.TLS.Use {
@@ -112,7 +112,7 @@ func (pr prober) tcpCheck(ctx context.Context, p *local.Probe) (status, output s
 // udpCheck sends an empty datagram and waits for any response. The check is critical if
 // no response arrives, because silence cannot be distinguished from a machine that is
 // powered off.
-func (pr prober) udpCheck(ctx context.Context, p *local.Probe) (status, output string) {
+func (pr prober) udpCheck(ctx context.Context, p *localcatalog.Probe) (status, output string) {
 	conn, err := pr.net.DialContext(ctx, "udp", p.Target)
 	if err != nil {
 		return catalog.Critical, err.Error()

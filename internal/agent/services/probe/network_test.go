@@ -16,7 +16,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/lib/network"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 var testProber = prober{net: network.System}
@@ -36,7 +36,7 @@ func TestHTTPResponseCodeDeterminesStatus(t *testing.T) {
 		404: catalog.Critical, 500: catalog.Critical, 503: catalog.Critical,
 		302: catalog.Passing, // followed to /200
 	} {
-		p := &local.Probe{Target: fmt.Sprint(srv.URL, "/", code)}
+		p := &localcatalog.Probe{Target: fmt.Sprint(srv.URL, "/", code)}
 		status, output := testProber.httpCheck(t.Context(), p, 1000)
 		if status != want {
 			t.Errorf("%d: got %s %q, want %s", code, status, output, want)
@@ -46,7 +46,7 @@ func TestHTTPResponseCodeDeterminesStatus(t *testing.T) {
 			t.Errorf("%d: got %q, want %q", code, output, line)
 		}
 	}
-	p := &local.Probe{Target: srv.URL + "/302", Request: local.Request{NoRedirect: true}}
+	p := &localcatalog.Probe{Target: srv.URL + "/302", Request: localcatalog.Request{NoRedirect: true}}
 	if status, output := testProber.httpCheck(t.Context(), p, 1000); status != catalog.Critical || !strings.Contains(output, "302 Found") {
 		t.Errorf("with redirects disabled: got %s %q, want critical with 302 Found", status, output)
 	}
@@ -58,7 +58,7 @@ func TestHTTPRequestMatchesDefinition(t *testing.T) {
 		fmt.Fprintln(w, r.Method, r.Host, r.Header["X-Two"], r.UserAgent(), string(body))
 	}))
 	defer srv.Close()
-	p := &local.Probe{Target: srv.URL, Request: local.Request{
+	p := &localcatalog.Probe{Target: srv.URL, Request: localcatalog.Request{
 		Method: "PUT", Body: "hello", Header: map[string][]string{"x-two": {"1", "2"}, "Host": {"web.example"}},
 	}}
 	_, output := testProber.httpCheck(t.Context(), p, 1000)
@@ -76,7 +76,7 @@ func TestEndlessHTTPBodyIsTruncated(t *testing.T) {
 		}
 	}))
 	defer srv.Close()
-	status, output := testProber.httpCheck(t.Context(), &local.Probe{Target: srv.URL}, 200)
+	status, output := testProber.httpCheck(t.Context(), &localcatalog.Probe{Target: srv.URL}, 200)
 	if status != catalog.Passing || len(output) != 200 {
 		t.Errorf("got %s with %d bytes, want passing with 200", status, len(output))
 	}
@@ -89,7 +89,7 @@ func TestUnresponsiveHTTPServerIsCritical(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	defer srv.Close()
-	status, output := testProber.httpCheck(ctx, &local.Probe{Target: srv.URL}, 200)
+	status, output := testProber.httpCheck(ctx, &localcatalog.Probe{Target: srv.URL}, 200)
 	if status != catalog.Critical || !strings.Contains(output, "context canceled") {
 		t.Errorf("got %s %q", status, output)
 	}
@@ -100,7 +100,7 @@ func TestHTTPSVerifiesCertificateUnlessSkipped(t *testing.T) {
 	srv.Config.ErrorLog = log.New(io.Discard, "", 0)
 	srv.StartTLS()
 	defer srv.Close()
-	p := &local.Probe{Target: srv.URL}
+	p := &localcatalog.Probe{Target: srv.URL}
 	if status, output := testProber.httpCheck(t.Context(), p, 200); status != catalog.Critical || !strings.Contains(output, "certificate") {
 		t.Errorf("unknown certificate: got %s %q", status, output)
 	}
@@ -115,7 +115,7 @@ func TestTCPConnects(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &local.Probe{Target: l.Addr().String()}
+	p := &localcatalog.Probe{Target: l.Addr().String()}
 	if status, output := testProber.tcpCheck(t.Context(), p); status != catalog.Passing || output != "TCP connect "+p.Target+": Success" {
 		t.Errorf("got %s %q", status, output)
 	}
@@ -130,7 +130,7 @@ func TestUDPPassesOnResponse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &local.Probe{Target: l.LocalAddr().String()}
+	p := &localcatalog.Probe{Target: l.LocalAddr().String()}
 	received := make(chan net.Addr)
 	go func() {
 		for {
@@ -161,7 +161,7 @@ func TestUDPPassesOnResponse(t *testing.T) {
 func TestHTTPUsesProxyFromEnvironment(t *testing.T) {
 	const targetEnv = "PRAETOR_TEST_PROXIED" // passes the target URL to the subprocess
 	if target := os.Getenv(targetEnv); target != "" {
-		if status, output := testProber.httpCheck(t.Context(), &local.Probe{Target: target}, 200); status != catalog.Passing {
+		if status, output := testProber.httpCheck(t.Context(), &localcatalog.Probe{Target: target}, 200); status != catalog.Passing {
 			t.Errorf("%s: got %s %q", target, status, output)
 		}
 		return
@@ -235,7 +235,7 @@ func TestGRPCQueriesHealthService(t *testing.T) {
 		{"/unknown", catalog.Critical, "/unknown: the service is not serving (state 0)"},
 		{"/other", catalog.Critical, "/other: gRPC status \"5\": unknown service"},
 	} {
-		status, output := testProber.grpcCheck(t.Context(), &local.Probe{Target: addr + c.service})
+		status, output := testProber.grpcCheck(t.Context(), &localcatalog.Probe{Target: addr + c.service})
 		if want := "gRPC check " + addr + c.output; status != c.status || output != want {
 			t.Errorf("%q: got %s %q, want %s %q", c.service, status, output, c.status, want)
 		}
@@ -261,7 +261,7 @@ func TestGRPCDoesNotLeakConnections(t *testing.T) {
 	for range 20 { // a just-canceled stream keeps its connection busy only in some runs
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() { <-received; cancel() }()
-		if status, output := testProber.grpcCheck(ctx, &local.Probe{Target: srv.Listener.Addr().String()}); status != catalog.Critical {
+		if status, output := testProber.grpcCheck(ctx, &localcatalog.Probe{Target: srv.Listener.Addr().String()}); status != catalog.Critical {
 			t.Fatalf("hanging server: got %s %s, want critical", status, output)
 		}
 		<-closed
@@ -271,10 +271,10 @@ func TestGRPCDoesNotLeakConnections(t *testing.T) {
 func TestGRPCToNonGRPCServerIsCritical(t *testing.T) {
 	plain := httptest.NewServer(http.NotFoundHandler())
 	defer plain.Close()
-	if status, _ := testProber.grpcCheck(t.Context(), &local.Probe{Target: plain.Listener.Addr().String()}); status != catalog.Critical {
+	if status, _ := testProber.grpcCheck(t.Context(), &localcatalog.Probe{Target: plain.Listener.Addr().String()}); status != catalog.Critical {
 		t.Errorf("HTTP/1 server: got %s", status)
 	}
-	if status, _ := testProber.grpcCheck(t.Context(), &local.Probe{Target: "127.0.0.1:1", TLS: local.TLS{Use: true}}); status != catalog.Critical {
+	if status, _ := testProber.grpcCheck(t.Context(), &localcatalog.Probe{Target: "127.0.0.1:1", TLS: localcatalog.TLS{Use: true}}); status != catalog.Critical {
 		t.Errorf("no server: got %s", status)
 	}
 }
@@ -294,7 +294,7 @@ func TestTCPCheckWithTLSVerifiesServer(t *testing.T) {
 	srv := httptest.NewTLSServer(http.NotFoundHandler())
 	defer srv.Close()
 	for skip, want := range map[bool]string{true: "passing", false: "critical"} {
-		p := local.Probe{Target: srv.Listener.Addr().String(), TLS: local.TLS{Use: true, SkipVerify: skip}}
+		p := localcatalog.Probe{Target: srv.Listener.Addr().String(), TLS: localcatalog.TLS{Use: true, SkipVerify: skip}}
 		if status, output := testProber.tcpCheck(t.Context(), &p); status != want {
 			t.Errorf("tls_skip_verify = %v: unexpected result %s, %s", skip, status, output)
 		}

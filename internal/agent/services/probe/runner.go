@@ -12,7 +12,7 @@ import (
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/network"
 	"praetor/internal/lib/redact"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 // DisabledOutput is the output of a script check that is not allowed to run.
@@ -37,15 +37,15 @@ type Options struct {
 	Report func(id, status, output string)
 	// FetchAliasedNode returns the catalog entries of the node that an alias check
 	// follows.
-	FetchAliasedNode func(context.Context, local.Check) (local.View, error)
+	FetchAliasedNode func(context.Context, localcatalog.Check) (localcatalog.View, error)
 }
 
 // Runner runs checks. Its methods may be called from any goroutine, but not
 // from within Report.
 type Runner struct {
 	opt         Options
-	probe       func(context.Context, local.Check) (status, output string) // replaced by tests
-	scriptSlots chan struct{}                                              // semaphore for running scripts
+	probe       func(context.Context, localcatalog.Check) (status, output string) // replaced by tests
+	scriptSlots chan struct{}                                                     // semaphore for running scripts
 	wg          sync.WaitGroup
 
 	mu   sync.Mutex
@@ -58,10 +58,10 @@ func New(opt Options) *Runner {
 }
 
 // Start starts running the check, replacing any check with the same ID. It ignores
-// checks that do not run at an interval (see [local.Kind.RunsPeriodically]). For a
+// checks that do not run at an interval (see [localcatalog.Kind.RunsPeriodically]). For a
 // script that is not allowed to run, Start reports a status once (see disabledStatus)
 // and returns a warning. Otherwise it returns "".
-func (r *Runner) Start(def local.Check) (warning string) {
+func (r *Runner) Start(def localcatalog.Check) (warning string) {
 	if !def.Probe.Kind.RunsPeriodically() {
 		return ""
 	}
@@ -88,15 +88,15 @@ func (r *Runner) Start(def local.Check) (warning string) {
 // service check is critical, because the service's health is unknown. A node check is
 // only a warning, because it applies to all services on the node. A disabled script
 // must not remove them all from discovery.
-func disabledStatus(def local.Check) string {
+func disabledStatus(def localcatalog.Check) string {
 	if def.ServiceID == "" {
 		return catalog.Warning
 	}
 	return catalog.Critical
 }
 
-func (r *Runner) allowed(def local.Check) bool {
-	return !def.Probe.Kind.RunsCommand() || r.opt.Scripts || r.opt.LocalScripts && def.Source == local.FromFile
+func (r *Runner) allowed(def localcatalog.Check) bool {
+	return !def.Probe.Kind.RunsCommand() || r.opt.Scripts || r.opt.LocalScripts && def.Source == localcatalog.FromFile
 }
 
 // Stop stops the check with the given ID, if it is running, and kills all processes
@@ -124,7 +124,7 @@ func (r *Runner) Close() {
 }
 
 // loop runs one check repeatedly until ctx is done.
-func (r *Runner) loop(ctx context.Context, def local.Check) {
+func (r *Runner) loop(ctx context.Context, def localcatalog.Check) {
 	timer := time.NewTimer(r.opt.Rand.Duration(min(def.Probe.Interval, maxInitialDelay)))
 	defer timer.Stop()
 	for {
@@ -150,8 +150,8 @@ const overdueAfter = 3 * killGrace
 // run runs the check once and reports the result. If the run is overdue, it reports a
 // timeout and then waits for the run to finish, so that runs never overlap. It returns
 // false if ctx is done.
-func (r *Runner) run(ctx context.Context, def local.Check) bool {
-	if def.Probe.Kind == local.KindScript {
+func (r *Runner) run(ctx context.Context, def localcatalog.Check) bool {
+	if def.Probe.Kind == localcatalog.KindScript {
 		select {
 		case r.scriptSlots <- struct{}{}:
 		case <-ctx.Done():
@@ -164,7 +164,7 @@ func (r *Runner) run(ctx context.Context, def local.Check) bool {
 	go func() {
 		defer close(done)
 		defer cancel()
-		if def.Probe.Kind == local.KindNodeAlias {
+		if def.Probe.Kind == localcatalog.KindNodeAlias {
 			status, output = r.nodeAlias(runCtx, def)
 			return
 		}
@@ -172,7 +172,7 @@ func (r *Runner) run(ctx context.Context, def local.Check) bool {
 		output = redactOutput(output, def)
 	}()
 	inTime := finishesInTime(runCtx, done)
-	if def.Probe.Kind == local.KindScript {
+	if def.Probe.Kind == localcatalog.KindScript {
 		<-r.scriptSlots
 	}
 	switch {
@@ -193,7 +193,7 @@ func (r *Runner) run(ctx context.Context, def local.Check) bool {
 
 // redactOutput removes the secrets in def from a check's output, which anyone who can
 // read the catalog can see.
-func redactOutput(output string, def local.Check) string {
+func redactOutput(output string, def localcatalog.Check) string {
 	var secrets redact.Secrets
 	p := &def.Probe
 	secrets.AddURL(p.Target)
@@ -233,22 +233,22 @@ type prober struct {
 
 // probe runs a check once. It handles every periodic kind except node aliases, which
 // need the catalog.
-func (pr prober) probe(ctx context.Context, def local.Check) (status, output string) {
+func (pr prober) probe(ctx context.Context, def localcatalog.Check) (status, output string) {
 	p, limit := &def.Probe, def.Policy.OutputMax
 	switch p.Kind {
-	case local.KindScript:
+	case localcatalog.KindScript:
 		return runScript(ctx, p, limit)
-	case local.KindDocker:
+	case localcatalog.KindDocker:
 		return pr.dockerCheck(ctx, dockerHost(), p, limit)
-	case local.KindHTTP:
+	case localcatalog.KindHTTP:
 		return pr.httpCheck(ctx, p, limit)
-	case local.KindTCP:
+	case localcatalog.KindTCP:
 		return pr.tcpCheck(ctx, p)
-	case local.KindUDP:
+	case localcatalog.KindUDP:
 		return pr.udpCheck(ctx, p)
-	case local.KindGRPC:
+	case localcatalog.KindGRPC:
 		return pr.grpcCheck(ctx, p)
-	case local.KindH2Ping:
+	case localcatalog.KindH2Ping:
 		return pr.h2pingCheck(ctx, p)
 	}
 	return catalog.Critical, "this agent cannot run checks of kind " + string(p.Kind)

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 // recorder records a Runner's reports and their times.
@@ -39,7 +39,7 @@ func (r *recorder) count() int {
 func newTestRunner(runTime time.Duration) (*Runner, *recorder) {
 	rec := &recorder{start: time.Now()}
 	r := New(Options{Scripts: true, Report: rec.report})
-	r.probe = func(ctx context.Context, def local.Check) (string, string) {
+	r.probe = func(ctx context.Context, def localcatalog.Check) (string, string) {
 		select {
 		case <-time.After(runTime):
 			return catalog.Passing, "ok"
@@ -50,8 +50,8 @@ func newTestRunner(runTime time.Duration) (*Runner, *recorder) {
 	return r, rec
 }
 
-func periodicCheck(id string, interval time.Duration) local.Check {
-	return local.Check{ID: id, Probe: local.Probe{Kind: local.KindTCP, Interval: interval, Timeout: time.Minute}}
+func periodicCheck(id string, interval time.Duration) localcatalog.Check {
+	return localcatalog.Check{ID: id, Probe: localcatalog.Probe{Kind: localcatalog.KindTCP, Interval: interval, Timeout: time.Minute}}
 }
 
 func TestCheckStartsWithinOneSecondAndRepeatsAtInterval(t *testing.T) {
@@ -96,7 +96,7 @@ func TestRunsNeverOverlap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, rec := newTestRunner(0)
 		running := 0
-		r.probe = func(ctx context.Context, _ local.Check) (string, string) {
+		r.probe = func(ctx context.Context, _ localcatalog.Check) (string, string) {
 			if running++; running > 1 {
 				t.Error("two runs at the same time")
 			}
@@ -121,13 +121,13 @@ func TestUnkillableRunIsCritical(t *testing.T) {
 		r, rec := newTestRunner(0)
 		unblock := make(chan struct{})
 		var runs atomic.Int64
-		r.probe = func(context.Context, local.Check) (string, string) {
+		r.probe = func(context.Context, localcatalog.Check) (string, string) {
 			runs.Add(1)
 			<-unblock
 			return catalog.Passing, "ok"
 		}
 		def := periodicCheck("nfs", 10*time.Second)
-		def.Probe.Kind = local.KindScript
+		def.Probe.Kind = localcatalog.KindScript
 		for i := range maxScripts { // stuck scripts must not block other scripts
 			r.Start(def)
 			def.ID = fmt.Sprint("nfs", i)
@@ -197,7 +197,7 @@ func TestConcurrentScriptsAreLimited(t *testing.T) {
 		r, rec := newTestRunner(10 * time.Second)
 		for i := range maxScripts + 5 {
 			def := periodicCheck(fmt.Sprint(i), time.Hour)
-			def.Probe.Kind = local.KindScript
+			def.Probe.Kind = localcatalog.KindScript
 			r.Start(def)
 		}
 		time.Sleep(12 * time.Second)
@@ -214,14 +214,14 @@ func TestConcurrentScriptsAreLimited(t *testing.T) {
 }
 
 func TestScriptsRunOnlyIfAllowed(t *testing.T) {
-	file := local.Check{ID: "c", Source: local.FromFile, Probe: local.Probe{Kind: local.KindScript, Interval: time.Hour, Timeout: time.Minute}}
+	file := localcatalog.Check{ID: "c", Source: localcatalog.FromFile, Probe: localcatalog.Probe{Kind: localcatalog.KindScript, Interval: time.Hour, Timeout: time.Minute}}
 	api := file
-	api.Source = local.FromAPI
+	api.Source = localcatalog.FromAPI
 	dockerDef := file
-	dockerDef.Probe.Kind = local.KindDocker
+	dockerDef.Probe.Kind = localcatalog.KindDocker
 	for _, c := range []struct {
 		opt     Options
-		def     local.Check
+		def     localcatalog.Check
 		wantRun bool
 	}{
 		{Options{}, file, false},
@@ -254,7 +254,7 @@ func TestDisabledServiceScriptIsCritical(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, rec := newTestRunner(0)
 		r.opt.Scripts, r.opt.LocalScripts = false, false
-		r.Start(local.Check{ID: "c", ServiceID: "web", Probe: local.Probe{Kind: local.KindScript, Interval: time.Second}})
+		r.Start(localcatalog.Check{ID: "c", ServiceID: "web", Probe: localcatalog.Probe{Kind: localcatalog.KindScript, Interval: time.Second}})
 		synctest.Wait()
 		r.Close()
 		if want := "c critical " + DisabledOutput; rec.last != want {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
 // killGrace is how long to wait for processes that escape the kill because they left
@@ -21,7 +21,7 @@ const killGrace = time.Second
 // runScript runs a command. The exit code determines the status, and the end of the
 // command's output becomes the check's output. Background processes are killed when the
 // command exits; otherwise, each run could leak one.
-func runScript(ctx context.Context, p *local.Probe, limit int) (status, output string) {
+func runScript(ctx context.Context, p *localcatalog.Probe, limit int) (status, output string) {
 	out := &tail{limit: limit}
 	cmd := exec.CommandContext(ctx, p.Args[0], p.Args[1:]...)
 	err := runGroup(cmd, out)

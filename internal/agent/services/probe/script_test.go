@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/local"
+	"praetor/internal/localcatalog"
 )
 
-func sh(command string) *local.Probe {
-	return &local.Probe{Kind: local.KindScript, Args: []string{"/bin/sh", "-c", command}, Timeout: 50 * time.Millisecond}
+func sh(command string) *localcatalog.Probe {
+	return &localcatalog.Probe{Kind: localcatalog.KindScript, Args: []string{"/bin/sh", "-c", command}, Timeout: 50 * time.Millisecond}
 }
 
 func TestExitCodeDeterminesStatus(t *testing.T) {
@@ -40,14 +40,14 @@ func TestExitCodeDeterminesStatus(t *testing.T) {
 }
 
 func TestArgsBypassShell(t *testing.T) {
-	p := &local.Probe{Args: []string{"/bin/echo", "$HOME; exit 2"}}
+	p := &localcatalog.Probe{Args: []string{"/bin/echo", "$HOME; exit 2"}}
 	if status, output := runScript(t.Context(), p, 100); status != catalog.Passing || output != "$HOME; exit 2\n" {
 		t.Errorf("got %s %q", status, output)
 	}
 }
 
 func TestMissingProgramIsCritical(t *testing.T) {
-	p := &local.Probe{Args: []string{"/no/such/program"}}
+	p := &localcatalog.Probe{Args: []string{"/no/such/program"}}
 	if status, output := runScript(t.Context(), p, 100); status != catalog.Critical || !strings.Contains(output, "no such file") {
 		t.Errorf("got %s %q", status, output)
 	}
