@@ -55,6 +55,7 @@ func (a *API) readCached(c *call) (any, error) {
 		case (err != nil || resp.Status >= http.StatusInternalServerError) && e.Watched && a.entryAge(e) <= directives.staleIfError:
 			hit = true
 		case err != nil:
+			c.w.Header().Set("X-Cache", "MISS")
 			return nil, err
 		default:
 			return relayedResponse{resp}, nil
