@@ -14,6 +14,7 @@ import (
 
 	"praetor/internal/lib/inprocess"
 	"praetor/internal/lib/panics"
+	"praetor/internal/lib/slowlock"
 )
 
 // A browser opens at most six connections to an agent across all its tabs. The UI
@@ -54,7 +55,7 @@ type update struct {
 
 // stream writes complete lines to the browser, one at a time.
 type stream struct {
-	mu  sync.Mutex
+	mu  slowlock.Mutex // held while a write waits for the browser
 	enc *json.Encoder
 	out *http.ResponseController
 }
