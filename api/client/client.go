@@ -214,6 +214,14 @@ func (c *Client) open(ctx context.Context, method, path string, query url.Values
 	u := c.base
 	u.Path, u.RawQuery = u.Path+path, query.Encode()
 	u.RawPath = strings.ReplaceAll(u.EscapedPath(), "//", "/%2F") // escaped so that the agent does not collapse "//"
+	// Proxies and redirects resolve "." and "..", so a name could select another endpoint.
+	// Escaping the slashes prevents that, except in a gateway that rewrites the path.
+	if strings.Contains(path+"/", "/./") || strings.Contains(path+"/", "/../") {
+		if c.base.Path != "" {
+			return nil, fmt.Errorf(`%s %s: a gateway could resolve the dots: use an agent's address`, method, path)
+		}
+		u.RawPath = strings.ReplaceAll(u.RawPath, "/.", "%2F.")
+	}
 	r, err := http.NewRequestWithContext(ctx, method, u.String(), body)
 	if err != nil {
 		return nil, err

@@ -66,3 +66,33 @@ func TestRestoreRejectsResponseFromNonAgent(t *testing.T) {
 		t.Errorf("Restore() = %v, want an error saying that nothing was restored", err)
 	}
 }
+
+// A client resolves the "." and ".." in a redirect's location, as proxies do in a path.
+func TestNameCannotSelectEndpoint(t *testing.T) {
+	var got string
+	agent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got = r.URL.Path }))
+	defer agent.Close()
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.Redirect(w, r, agent.URL+r.URL.RequestURI(), http.StatusPermanentRedirect)
+	}))
+	defer proxy.Close()
+	for _, prefix := range []string{"", "/gateway"} {
+		c, err := client.New(client.Config{Address: proxy.URL + prefix})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for id, hasDotSegment := range map[string]bool{
+			"../../../kv/a": true, ".": true, "..": true, "a/./b": true, "a//..//": true,
+			"a/.lock": false, "...": false, "a..b/c.": false, "%2e%2e/a": false, `/a\b?c#d%`: false, "a\n\x00": false,
+		} {
+			got = ""
+			want := prefix + "/v1/agent/service/deregister/" + id
+			if prefix != "" && hasDotSegment {
+				want = ""
+			}
+			if err := c.Agent.DeregisterService(t.Context(), id); got != want || (err != nil) != (want == "") {
+				t.Errorf("ID %q reaches %q with error %v, want %q", id, got, err, want)
+			}
+		}
+	}
+}
