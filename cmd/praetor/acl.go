@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"flag"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -23,8 +22,9 @@ func aclCommands() []command {
 
 var aclBootstrapCommand = command{
 	name:     "acl bootstrap",
-	usage:    "[options] [SECRET|FILE|-]",
+	args:     "[SECRET|FILE|-]",
 	synopsis: "create the initial management token",
+	json:     true,
 	about: `
 Creates the initial management token, which has every permission. This works
 only once. The secret is random unless you supply a UUID as the argument, in
@@ -71,7 +71,7 @@ func readSecret(c *invocation, arg string) (string, error) {
 
 var aclSetAgentTokenCommand = command{
 	name:     "acl set-agent-token",
-	usage:    "[options] TYPE SECRET|@FILE|-",
+	args:     "TYPE SECRET|@FILE|-",
 	synopsis: "set one of the agent's own tokens",
 	scope:    ownAgent,
 	about: `
@@ -81,7 +81,7 @@ secret to clear the token.
 
     $ praetor acl set-agent-token dns @dns.token
     ACL token "dns" set successfully`,
-	options: func(*flag.FlagSet) action { return setAgentToken },
+	action: setAgentToken,
 }
 
 func setAgentToken(ctx context.Context, c *invocation) error {
@@ -93,12 +93,8 @@ func setAgentToken(ctx context.Context, c *invocation) error {
 		return err
 	}
 	warnings, err := c.client.ACL.SetAgentToken(ctx, apiTokenType(c.args[0]), secret)
-	if err != nil {
-		return err
-	}
-	c.warn(warnings)
-	fmt.Fprintf(c.stdout, "ACL token %q set successfully\n", c.args[0])
-	return nil
+	c.warn(warnings...)
+	return c.confirm(err, "ACL token %q set successfully\n", c.args[0])
 }
 
 // apiTokenType converts a token type from the command line to its name in the API.
@@ -111,8 +107,9 @@ func apiTokenType(name string) string {
 
 var aclExplainCommand = command{
 	name:     "acl explain",
-	usage:    "[options] [RESOURCE:ACCESS [NAME]]",
+	args:     "[RESOURCE:ACCESS [NAME]]",
 	synopsis: "explain a token's permissions",
+	json:     true,
 	about: `
 Shows which token this agent would use for a request, and where that token
 comes from. Given a resource and an access level, also shows the rule that
@@ -123,12 +120,11 @@ token can explain itself.
     $ praetor acl explain -as=dns service:read web`,
 	options: func(fs *flag.FlagSet) action {
 		as := fs.String("as", "", "explain the agent's own token of this `type`, such as dns or agent")
-		asJSON := formatFlag(fs)
-		return func(ctx context.Context, c *invocation) error { return aclExplain(ctx, c, apiTokenType(*as), *asJSON) }
+		return func(ctx context.Context, c *invocation) error { return aclExplain(ctx, c, apiTokenType(*as)) }
 	},
 }
 
-func aclExplain(ctx context.Context, c *invocation, tokenType string, asJSON bool) error {
+func aclExplain(ctx context.Context, c *invocation, tokenType string) error {
 	q := client.Question{As: tokenType}
 	if len(c.args) > 0 {
 		q.Resource, q.Access, _ = strings.Cut(c.args[0], ":")
@@ -137,18 +133,13 @@ func aclExplain(ctx context.Context, c *invocation, tokenType string, asJSON boo
 		}
 	}
 	e, err := c.client.ACL.Explain(ctx, q)
-	if err != nil {
-		return err
-	}
 	if tokenType == "" && c.tokenOrigin != "" {
 		e.Origin = c.tokenOrigin
 	}
-	if asJSON {
-		err = printJSON(c.stdout, e)
-	} else {
+	err = c.show(e, err, func() {
 		formatExplanation(e).print(c.stdout, "")
-		c.warn(e.Warnings)
-	}
+		c.warn(e.Warnings...)
+	})
 	if err == nil && e.Allow != nil && !*e.Allow {
 		return errNegativeResult
 	}

@@ -3,7 +3,7 @@ package main
 import (
 	"flag"
 	"fmt"
-	"io"
+	"regexp"
 	"strings"
 
 	"praetor/internal/acl"
@@ -15,8 +15,8 @@ type textBlock struct {
 	width        int    // label width, including the colon and padding
 	headingLabel string // label of the field used as the heading in a list, or ""
 
-	heading string // value of that field
-	lines   []string
+	heading string   // value of that field
+	lines   []string // already escaped
 }
 
 const blockIndent = "   "
@@ -25,8 +25,14 @@ func (b *textBlock) addField(label string, value any) {
 	if label == b.headingLabel {
 		b.heading = fmt.Sprint(value)
 	}
-	b.lines = append(b.lines, strings.TrimRight(fmt.Sprintf("%-*s %v", b.width-1, label+":", value), " "))
+	text := escape(fmt.Sprint(value))
+	if label == "Description" {
+		text = string(quote(fmt.Sprint(value)))
+	}
+	b.addLines(strings.TrimRight(fmt.Sprintf("%-*s %s", b.width-1, label+":", text), " "))
 }
+
+func (b *textBlock) addLines(text string) { b.lines = append(b.lines, strings.Split(text, "\n")...) }
 
 func (b *textBlock) addOptional(label, value string) {
 	if value != "" {
@@ -35,18 +41,31 @@ func (b *textBlock) addOptional(label, value string) {
 }
 
 func (b *textBlock) addList(label string, items []string) {
-	if len(items) > 0 {
-		b.lines = append(b.lines, label+":")
+	b.addBlock(label, &textBlock{lines: mapToStrings(items, escape)})
+}
+
+// addBlock adds the lines of another block, indented below a label, if it has any.
+func (b *textBlock) addBlock(label string, inner *textBlock) {
+	if len(inner.lines) > 0 {
+		b.addLines(escape(label) + ":")
 	}
-	for _, item := range items {
-		b.lines = append(b.lines, blockIndent+item)
+	for _, line := range inner.lines {
+		b.addLines(blockIndent + line)
 	}
 }
 
-// addText adds a multiline value, unless it is empty.
-func (b *textBlock) addText(label, value string) {
-	if value != "" {
-		b.lines = append(append(b.lines, label+":"), strings.Split(strings.TrimRight(value, "\n"), "\n")...)
+// labelPattern matches a line that could be taken for a field or a heading.
+var labelPattern = regexp.MustCompile(`(?m)^[^\pL\pN"#/\n]*[\pL\pN][^"#/\n]*:`)
+
+// addText adds a document such as a policy's rules, unless it is empty. Scripts copy
+// rules from the output, so the lines are marked only if one of them looks like a field.
+func (b *textBlock) addText(label, text string) {
+	marker := ""
+	if labelPattern.MatchString(text) {
+		marker = quoteMarker
+	}
+	if text != "" {
+		b.addLines(label + ":\n" + strings.TrimRight(string(escapeLines(marker, text)), "\n"))
 	}
 }
 
@@ -59,62 +78,44 @@ func (b *textBlock) addStamp(st acl.Stamp, meta bool) {
 	}
 }
 
-// print writes the block to w. If indent is not empty, it writes the heading first and
+// print prints the block. If indent is not empty, it prints the heading first and
 // indents the other fields below it.
-func (b *textBlock) print(w io.Writer, indent string) {
+func (b *textBlock) print(out output, indent string) {
 	if indent != "" {
-		fmt.Fprintln(w, b.heading+":")
+		out.println(b.heading + ":")
 	}
 	for _, line := range b.lines {
 		if indent == "" || !strings.HasPrefix(line, b.headingLabel+":") {
-			fmt.Fprintln(w, indent+line)
+			out.println(escaped(indent + line))
 		}
 	}
 }
 
 // aclPrinter prints objects according to -format and -meta.
 type aclPrinter[T any] struct {
-	format       func(*T, bool) *textBlock
-	asJSON, meta *bool
+	format func(*T, bool) *textBlock
+	meta   *bool
 }
 
-// printer defines -format and -meta, and returns a printer that follows them.
+// printer defines -meta, and returns a printer that follows it.
 func (k aclKind[T]) printer(fs *flag.FlagSet) aclPrinter[T] {
-	return aclPrinter[T]{k.format, formatFlag(fs), fs.Bool("meta", false, "also print the hash and Raft indexes")}
+	return aclPrinter[T]{k.format, fs.Bool("meta", false, "also print the hash and Raft indexes")}
 }
 
 // printResult prints the result of a request, or returns err if it is not nil.
 func (p aclPrinter[T]) printResult(c *invocation, v *T, warnings []string, err error) error {
-	if err != nil {
-		return err
-	}
-	defer c.warn(warnings)
-	if *p.asJSON {
-		return printJSON(c.stdout, v)
-	}
-	p.format(v, *p.meta).print(c.stdout, "")
-	return nil
+	defer c.warn(warnings...)
+	return c.show(v, err, func() { p.format(v, *p.meta).print(c.stdout, "") })
 }
 
-func (p aclPrinter[T]) printList(c *invocation, list []T) error {
-	if *p.asJSON {
-		return printJSON(c.stdout, list)
-	}
+func (p aclPrinter[T]) printList(out output, list []T) {
 	for i, v := range list {
 		block, indent := p.format(&v, *p.meta), ""
 		if block.headingLabel != "" {
 			indent = blockIndent
 		} else if i > 0 {
-			fmt.Fprintln(c.stdout)
+			out.println()
 		}
-		block.print(c.stdout, indent)
-	}
-	return nil
-}
-
-// warn prints the agent's warnings.
-func (c *invocation) warn(warnings []string) {
-	for _, w := range warnings {
-		fmt.Fprintln(c.stderr, "Warning: "+w)
+		block.print(out, indent)
 	}
 }

@@ -54,21 +54,9 @@ func (k aclKind[T]) command(verb, about string, options func(*flag.FlagSet) acti
 	case k.subcommand == "auth-method":
 		article = " an "
 	}
-	return command{name: "acl " + k.subcommand + " " + verb, usage: "[options]", synopsis: verb + article + k.noun(), about: about, options: onlyOptions(options)}
-}
-
-// onlyOptions makes a command reject positional arguments. Flag parsing stops at the
-// first positional argument, so any later flags would be silently ignored, even one
-// that restricts a permission.
-func onlyOptions(options func(*flag.FlagSet) action) func(*flag.FlagSet) action {
-	return func(fs *flag.FlagSet) action {
-		do := options(fs)
-		return func(ctx context.Context, c *invocation) error {
-			if len(c.args) > 0 {
-				return usageError("this command takes options only, not arguments")
-			}
-			return do(ctx, c)
-		}
+	return command{
+		name: "acl " + k.subcommand + " " + verb, synopsis: verb + article + k.noun(), about: about, options: options,
+		json: verb != "delete", stale: verb == "read" || verb == "list",
 	}
 }
 
@@ -90,7 +78,6 @@ func (k aclKind[T]) read() command {
 	about := fmt.Sprintf("Prints one %s.\n\n    $ praetor acl %s read %s", k.noun(), k.subcommand, k.example)
 	return k.command("read", about, func(fs *flag.FlagSet) action {
 		find, out := k.finder(fs, false), k.printer(fs)
-		staleFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
 			v, err := find(ctx, c)
 			return out.printResult(c, v, nil, err)
@@ -131,11 +118,9 @@ func (k aclKind[T]) delete() command {
 			if err != nil {
 				return err
 			}
-			if err := k.table(c.client.ACL).Delete(ctx, k.id(v)); err != nil {
-				return err
-			}
-			fmt.Fprintf(c.stdout, "%s%s %q deleted successfully\n", strings.ToUpper(k.noun()[:1]), k.noun()[1:], k.id(v))
-			return nil
+			err = k.table(c.client.ACL).Delete(ctx, k.id(v))
+			noun := strings.ToUpper(k.noun()[:1]) + k.noun()[1:]
+			return c.confirm(err, "%s %q deleted successfully\n", noun, k.id(v))
 		}
 	})
 }
@@ -144,16 +129,12 @@ func (k aclKind[T]) list() command {
 	about := fmt.Sprintf("Prints every %s.\n\n    $ praetor acl %s list", k.noun(), k.subcommand)
 	return k.command("list", about, func(fs *flag.FlagSet) action {
 		out, filters := k.printer(fs), url.Values{}
-		staleFlag(fs)
 		for _, f := range k.filters {
 			fs.Func(f.flag, f.usage, func(s string) error { filters.Set(f.parameter, s); return nil })
 		}
 		return func(ctx context.Context, c *invocation) error {
 			all, _, err := k.table(c.client.ACL).List(ctx, filters, client.QueryOptions{})
-			if err != nil {
-				return err
-			}
-			return out.printList(c, all)
+			return c.show(all, err, func() { out.printList(c.stdout, all) })
 		}
 	})
 }

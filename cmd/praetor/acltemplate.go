@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"flag"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -13,50 +12,40 @@ import (
 
 var templateListCommand = command{
 	name:     "acl templated-policy list",
-	usage:    "[options]",
 	synopsis: "list the policy templates",
+	json:     true,
+	stale:    true,
 	about: `
 Lists the built-in policy templates, which provide rules for common uses.
 
     $ praetor acl templated-policy list`,
-	options: onlyOptions(func(fs *flag.FlagSet) action {
-		staleFlag(fs)
-		asJSON := formatFlag(fs)
-		return func(ctx context.Context, c *invocation) error {
-			all, err := c.client.ACL.Templates(ctx)
-			if err != nil {
-				return err
-			}
-			if *asJSON {
-				return printJSON(c.stdout, all)
-			}
-			fmt.Fprintln(c.stdout, strings.Join(slices.Sorted(maps.Keys(all)), "\n"))
-			return nil
-		}
-	}),
+	action: func(ctx context.Context, c *invocation) error {
+		all, err := c.client.ACL.Templates(ctx)
+		return c.show(all, err, func() { c.stdout.lines(slices.Sorted(maps.Keys(all))) })
+	},
 }
 
 var templateReadCommand = command{
 	name:     "acl templated-policy read",
-	usage:    "[options]",
 	synopsis: "read a policy template",
+	json:     true,
+	stale:    true,
 	about: `
 Prints a template's description and rules.
 
     $ praetor acl templated-policy read -name=builtin/dns`,
-	options: onlyOptions(func(fs *flag.FlagSet) action {
-		staleFlag(fs)
+	options: func(fs *flag.FlagSet) action {
 		name := fs.String("name", "", "`name` of the template")
-		out := aclPrinter[client.PolicyTemplate]{formatTemplate, formatFlag(fs), fs.Bool("meta", false, "also print the schema of the template's variables")}
+		meta := fs.Bool("meta", false, "also print the schema of the template's variables")
 		return func(ctx context.Context, c *invocation) error {
 			all, err := c.client.ACL.Templates(ctx)
 			t, ok := all[*name]
 			if err == nil && !ok {
 				err = usageError("-name must be one of " + strings.Join(slices.Sorted(maps.Keys(all)), ", "))
 			}
-			return out.printResult(c, &t, nil, err)
+			return c.show(t, err, func() { formatTemplate(&t, *meta).print(c.stdout, "") })
 		}
-	}),
+	},
 }
 
 func formatTemplate(t *client.PolicyTemplate, meta bool) *textBlock {
@@ -75,13 +64,13 @@ func formatTemplate(t *client.PolicyTemplate, meta bool) *textBlock {
 
 var templatePreviewCommand = command{
 	name:     "acl templated-policy preview",
-	usage:    "[options]",
 	synopsis: "preview the policy that a template generates",
+	json:     true,
 	about: `
 Prints the rules that a template generates, without changing anything.
 
     $ praetor acl templated-policy preview -name=builtin/node -var=name:n1`,
-	options: onlyOptions(func(fs *flag.FlagSet) action {
+	options: func(fs *flag.FlagSet) action {
 		name, out := fs.String("name", "", "`name` of the template"), policyKind.printer(fs)
 		var v client.TemplateVariables
 		variableFlag(fs, "var", ":", &v)
@@ -92,5 +81,5 @@ Prints the rules that a template generates, without changing anything.
 			p, err := c.client.ACL.Preview(ctx, *name, v)
 			return out.printResult(c, p, nil, err)
 		}
-	}),
+	},
 }

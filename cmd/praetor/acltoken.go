@@ -96,7 +96,6 @@ func cloneToken(fs *flag.FlagSet) action {
 
 func readToken(fs *flag.FlagSet) action {
 	find, out := tokenKind.finder(fs, false), tokenKind.printer(fs)
-	staleFlag(fs)
 	self := fs.Bool("self", false, "read the token that this command authenticates with")
 	expand := fs.Bool("expanded", false, "also print the token's policies and roles")
 	return func(ctx context.Context, c *invocation) error {
@@ -115,7 +114,7 @@ func readToken(fs *flag.FlagSet) action {
 			return out.printResult(c, t, nil, err)
 		}
 		t, _, err := c.client.ACL.ExpandToken(ctx, accessor, o)
-		return aclPrinter[client.ExpandedToken]{formatExpandedToken, out.asJSON, out.meta}.printResult(c, &t, nil, err)
+		return aclPrinter[client.ExpandedToken]{formatExpandedToken, out.meta}.printResult(c, &t, nil, err)
 	}
 }
 
@@ -138,10 +137,10 @@ func formatToken(t *client.Token, meta bool) *textBlock {
 func formatExpandedToken(t *client.ExpandedToken, meta bool) *textBlock {
 	block := formatToken(&t.Token, meta)
 	for _, r := range t.ExpandedRoles {
-		block.addList("Role "+r.Name, formatRole(&r, meta).lines)
+		block.addBlock("Role "+r.Name, formatRole(&r, meta))
 	}
 	for _, p := range t.ExpandedPolicies {
-		block.addList("Policy "+p.Name, formatPolicy(&p, meta).lines)
+		block.addBlock("Policy "+p.Name, formatPolicy(&p, meta))
 	}
 	block.addField("Default Policy", t.AgentACLDefaultPolicy)
 	block.addField("Down Policy", t.AgentACLDownPolicy)

@@ -28,11 +28,14 @@ import (
 // configuration file settings (see runAgent).
 var agentCommand = command{
 	name:     "agent",
-	usage:    "[options]",
 	synopsis: "run an agent",
 	runRaw: func(ctx context.Context, args []string, s streams) int {
-		return runAgent(ctx, args, s.stdout, s.stderr)
+		return runAgent(ctx, args, s.stdout.raw, s.stderr.raw)
 	},
+}
+
+func printAgentError(stderr io.Writer, err error) {
+	output{stderr}.println("praetor agent:", escapeLines("", err.Error()))
 }
 
 // leaveTimeout limits how long an agent may take to leave the cluster.
@@ -47,12 +50,12 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		return exitOK
 	}
 	if err != nil {
-		fmt.Fprintf(stderr, "praetor agent: %v\n", err)
+		printAgentError(stderr, err)
 		return exitFailed
 	}
 	log, level, reopen, err := newLogger(cfg.Log, stderr)
 	if err != nil {
-		fmt.Fprintf(stderr, "praetor agent: %v\n", err)
+		printAgentError(stderr, err)
 		return exitFailed
 	}
 	for _, w := range warnings {
@@ -90,7 +93,7 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		},
 	})
 	if err != nil {
-		fmt.Fprintf(stderr, "praetor agent: %v\n", redact.Error(err))
+		printAgentError(stderr, redact.Error(err))
 		return exitFailed
 	}
 	defer writePID(cfg.Storage.PIDFile, log)()
@@ -149,7 +152,7 @@ func supervise(ctx context.Context, cfg *config.Config, files *configFiles, a *a
 		case err := <-a.Failed():
 			notifier.notify(log, systemdStopping)
 			log.Error("agent: fatal error", "error", err)
-			fmt.Fprintf(stderr, "praetor agent: %v\n", err)
+			printAgentError(stderr, err)
 			a.Stop()
 			return exitFailed
 		}

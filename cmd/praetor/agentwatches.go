@@ -74,7 +74,7 @@ func (w *watchManager) update(list []config.Watch) {
 func (w *watchManager) watch(ctx context.Context, def config.Watch) {
 	log := w.log.With("type", def.Type)
 	clientConfig := w.clientConfig
-	clientConfig.Token, clientConfig.Datacenter = def.Token, def.Datacenter
+	clientConfig.Token, clientConfig.Datacenter, clientConfig.Stale = def.Token, def.Datacenter, def.Stale
 	c, err := client.New(clientConfig)
 	if err != nil {
 		log.Error("agent: cannot start a watch", "error", err)
@@ -82,9 +82,8 @@ func (w *watchManager) watch(ctx context.Context, def config.Watch) {
 	}
 	o := watchOptions{
 		kind: def.Type, key: def.Key, prefix: def.Prefix, service: def.Service, tags: def.Tags, state: def.State,
-		event: def.Event, passingOnly: def.PassingOnly, shell: def.Shell != "", queryOptions: readOptions(def.Stale),
+		event: def.Event, passingOnly: def.PassingOnly, shell: def.Shell != "", filter: def.Filter,
 	}
-	o.queryOptions.Filter = def.Filter
 	read, err := o.reader(c)
 	if err != nil {
 		log.Error("agent: cannot start a watch", "error", err)
@@ -108,9 +107,9 @@ func (w *watchManager) watch(ctx context.Context, def config.Watch) {
 		case def.HTTP.URL != "":
 			err = withHostOnly(def.HTTP.URL, sendWebhook(ctx, def.HTTP, s))
 		case def.Shell != "":
-			err = o.runHandler(ctx, &invocation{streams: streams{stdout: &output, stderr: &output}, args: []string{def.Shell}}, s)
+			err = o.runHandler(ctx, &invocation{streams: newStreams(nil, &output, &output), args: []string{def.Shell}}, s)
 		default:
-			err = o.runHandler(ctx, &invocation{streams: streams{stdout: &output, stderr: &output}, args: def.Args}, s)
+			err = o.runHandler(ctx, &invocation{streams: newStreams(nil, &output, &output), args: def.Args}, s)
 		}
 		redacted := watchSecrets(def).HideTruncated(string(output))
 		if err != nil && ctx.Err() == nil {

@@ -72,7 +72,7 @@ func TestNoCommandTreatsBadResponseAsSuccess(t *testing.T) {
 			s := httptest.NewServer(handler)
 			var out, stderr bytes.Buffer
 			t.Setenv("CONSUL_HTTP_ADDR", s.URL)
-			code := run(t.Context(), args, streams{strings.NewReader(""), &out, &stderr})
+			code := run(t.Context(), args, newStreams(strings.NewReader(""), &out, &stderr))
 			if code != exitFailed || stderr.Len() == 0 {
 				t.Errorf("%s: %q: exit %d\n%s%s", name, args, code, &out, &stderr)
 			}

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"flag"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -14,36 +13,25 @@ import (
 
 var catalogDatacentersCommand = command{
 	name:     "catalog datacenters",
-	usage:    "[options]",
 	synopsis: "list the known datacenters",
 	scope:    allDatacenters,
+	json:     true,
 	about: `
 Lists all datacenters known to the agent.
 
     $ praetor catalog datacenters
     dc1`,
-	options: func(fs *flag.FlagSet) action {
-		asJSON := formatFlag(fs)
-		return func(ctx context.Context, c *invocation) error {
-			if err := noArguments(c); err != nil {
-				return err
-			}
-			list, err := c.client.Catalog.Datacenters(ctx)
-			if err == nil && *asJSON {
-				return printJSON(c.stdout, list)
-			}
-			for _, dc := range list {
-				fmt.Fprintln(c.stdout, dc)
-			}
-			return err
-		}
+	action: func(ctx context.Context, c *invocation) error {
+		list, err := c.client.Catalog.Datacenters(ctx)
+		return c.show(list, err, func() { c.stdout.lines(list) })
 	},
 }
 
 var catalogNodesCommand = command{
 	name:     "catalog nodes",
-	usage:    "[options]",
 	synopsis: "list the nodes in the catalog",
+	json:     true,
+	stale:    true,
 	about: `
 Lists the nodes in the catalog: the members of the cluster, and any external
 nodes that were registered through the API.
@@ -60,17 +48,16 @@ nodes that were registered through the API.
 		service := fs.String("service", "", "list only nodes that run the service with this `name`")
 		o := listFlags(fs)
 		fs.StringVar(&o.Near, "near", "", "sort by round-trip time from this `node`; _agent means the agent's\nown node")
-		stale, asJSON := staleFlag(fs), formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
-			if err := o.finish(c, *stale); err != nil {
+			if err := readFilter(c, &o.Filter); err != nil {
 				return err
 			}
-			return catalogNodes(ctx, c, *service, *detailed, *asJSON, o.QueryOptions)
+			return catalogNodes(ctx, c, *service, *detailed, *o)
 		}
 	},
 }
 
-func catalogNodes(ctx context.Context, c *invocation, service string, detailed, asJSON bool, o client.QueryOptions) error {
+func catalogNodes(ctx context.Context, c *invocation, service string, detailed bool, o client.QueryOptions) error {
 	nodes, _, err := c.client.Catalog.Nodes(ctx, o)
 	if err != nil {
 		return err
@@ -85,15 +72,15 @@ func catalogNodes(ctx context.Context, c *invocation, service string, detailed, 
 			return !slices.ContainsFunc(instances, func(i api.CatalogService) bool { return i.Node == n.Node })
 		})
 	}
-	if len(nodes) == 0 && !asJSON {
-		fmt.Fprintln(c.stderr, "No nodes match the given query - try expanding your search")
+	if len(nodes) == 0 && !c.json {
+		c.stderr.println("No nodes match the given query - try expanding your search")
 		return nil
 	}
 	header := []string{"Node", "ID", "Address", "DC"}
 	if detailed {
 		header = append(header, "TaggedAddresses", "Meta")
 	}
-	return printList(c.stdout, asJSON, nodes, header, func(n api.Node) []string {
+	return showTable(c, nodes, nil, header, func(n api.Node) []string {
 		if detailed {
 			return []string{n.Node, n.ID, n.Address, n.Datacenter, formatPairs(n.TaggedAddresses, ", "), formatPairs(n.Meta, ", ")}
 		}
@@ -104,8 +91,9 @@ func catalogNodes(ctx context.Context, c *invocation, service string, detailed, 
 
 var catalogServicesCommand = command{
 	name:     "catalog services",
-	usage:    "[options]",
 	synopsis: "list the services in the catalog",
+	json:     true,
+	stale:    true,
 	about: `
 Lists every service that has at least one instance, healthy or not.
 
@@ -116,23 +104,22 @@ Lists every service that has at least one instance, healthy or not.
 		tags := fs.Bool("tags", false, "show the tags of each service")
 		node := fs.String("node", "", "list only services on the node with this `name`")
 		o := listFlags(fs)
-		stale, asJSON := staleFlag(fs), formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
-			if err := o.finish(c, *stale); err != nil {
+			if err := readFilter(c, &o.Filter); err != nil {
 				return err
 			}
-			return catalogServices(ctx, c, *node, *tags, *asJSON, o.QueryOptions)
+			return catalogServices(ctx, c, *node, *tags, *o)
 		}
 	},
 }
 
-func catalogServices(ctx context.Context, c *invocation, node string, tags, asJSON bool, o client.QueryOptions) error {
+func catalogServices(ctx context.Context, c *invocation, node string, tags bool, o client.QueryOptions) error {
 	services, err := listServices(ctx, c, node, o)
 	if err != nil {
 		return err
 	}
-	if len(services) == 0 && !asJSON {
-		fmt.Fprintln(c.stderr, "No services match the given query - try expanding your search.")
+	if len(services) == 0 && !c.json {
+		c.stderr.println("No services match the given query - try expanding your search.")
 		return nil
 	}
 	type service struct {
@@ -144,7 +131,7 @@ func catalogServices(ctx context.Context, c *invocation, node string, tags, asJS
 		slices.Sort(services[name])
 		list = append(list, service{name, append([]string{}, services[name]...)})
 	}
-	return printList(c.stdout, asJSON, list, nil, func(s service) []string {
+	return showTable(c, list, nil, nil, func(s service) []string {
 		if tags && len(s.Tags) > 0 {
 			return []string{s.Name, strings.Join(s.Tags, ",")}
 		}
@@ -177,37 +164,12 @@ func listServices(ctx context.Context, c *invocation, node string, o client.Quer
 	return services, nil
 }
 
-// staleFlag defines -stale, which then applies to every read of the command.
-func staleFlag(fs *flag.FlagSet) *bool {
-	return fs.Bool("stale", false, "allow any server to respond, possibly with stale data; works even\nwithout a leader")
-}
-
-func readOptions(stale bool) client.QueryOptions {
-	if stale {
-		return client.QueryOptions{Consistency: client.Stale}
-	}
-	return client.QueryOptions{}
-}
-
-// listOptions holds the flags of the catalog's list commands.
-type listOptions struct{ client.QueryOptions }
-
 // listFlags defines -filter and -node-meta.
-func listFlags(fs *flag.FlagSet) *listOptions {
-	o := new(listOptions)
+func listFlags(fs *flag.FlagSet) *client.QueryOptions {
+	o := new(client.QueryOptions)
 	filterFlag(fs, &o.Filter)
 	fs.Var((*keyValueFlag)(&o.NodeMeta), "node-meta", "include only nodes with this `KEY=VALUE` metadata; may be repeated")
 	return o
-}
-
-// finish completes the options after flag parsing. It rejects positional arguments,
-// which the list commands do not take.
-func (o *listOptions) finish(c *invocation, stale bool) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
-	o.Consistency = readOptions(stale).Consistency
-	return readFilter(c, &o.Filter)
 }
 
 // filterFlag defines -filter.

@@ -47,7 +47,7 @@ func (ch *child) run(ctx, lockCtx context.Context) error {
 	}
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Env = append(os.Environ(), "CONSUL_LOCK_HELD=true")
-	cmd.Stdout, cmd.Stderr = ch.streams.stdout, ch.streams.stderr
+	cmd.Stdout, cmd.Stderr = ch.streams.stdout.raw, ch.streams.stderr.raw
 	if ch.passStdin {
 		if err := passInput(cmd, ch.streams.stdin); err != nil {
 			return fmt.Errorf("pass standard input to the command: %w", err)

@@ -18,13 +18,18 @@ import (
 // command is an entry in the command table.
 type command struct {
 	name     string // one or more words, such as "kv get"
-	usage    string // the arguments, such as "[options] KEY"
+	usage    string // the options, if some are required; the default is "[options]"
+	args     string // the positional arguments, such as "KEY [DATA]"; if "", any are rejected
 	synopsis string // one-line summary for command lists
 	about    string // help text, with an example
 
 	// options defines the command's flags and returns the function to run once they are
 	// parsed.
 	options func(*flag.FlagSet) action
+	// action replaces options in a command that has no flags of its own.
+	action action
+	// json and stale add the flags -format and -stale, which applies to every read.
+	json, stale bool
 
 	// runRaw, if set, runs the command with its unparsed arguments, and options is
 	// ignored.
@@ -48,6 +53,7 @@ type invocation struct {
 	args   []string       // positional arguments
 	flags  *flag.FlagSet  // already parsed
 	client *client.Client // nil for a local command
+	json   bool           // -format=json
 
 	tokenOrigin string // flag or environment variable that supplied the token, or ""
 }
@@ -56,6 +62,10 @@ type invocation struct {
 type usageError string
 
 func (e usageError) Error() string { return string(e) }
+
+// multilineError is an error whose line breaks are the command's own, so that report does
+// not mark its lines. Text from an agent must be escaped before it becomes part of one.
+type multilineError struct{ error }
 
 // errNegativeResult makes a command exit with exitNegativeResult and print no error.
 var errNegativeResult = errors.New("nothing matched")
@@ -72,7 +82,8 @@ func (cmd command) run(ctx context.Context, args []string, s streams) int {
 	}
 	fs := flag.NewFlagSet(cmd.name, flag.ContinueOnError)
 	fs.SetOutput(io.Discard)
-	act := cmd.options(fs)
+	inv := &invocation{streams: s, flags: fs}
+	act := cmd.defineFlags(inv)
 	var conn connection
 	if !cmd.local {
 		conn.register(fs, cmd.scope)
@@ -80,12 +91,16 @@ func (cmd command) run(ctx context.Context, args []string, s streams) int {
 	err := fs.Parse(args)
 	switch {
 	case errors.Is(err, flag.ErrHelp):
-		fmt.Fprint(s.stdout, cmd.help(fs))
+		s.stdout.printf("%s", escaped(cmd.help(fs)))
 		return exitOK
 	case err != nil:
 		return cmd.report(usageError(err.Error()), conn, s)
+	case cmd.args == "" && fs.NArg() > 0:
+		// Parsing stops at the first positional argument, so later flags would be ignored.
+		// The message omits the argument, which may be a secret.
+		return cmd.report(usageError("this command takes options only, not arguments"), conn, s)
 	}
-	inv := &invocation{streams: s, args: fs.Args(), flags: fs}
+	inv.args = fs.Args()
 	if !cmd.local {
 		if err := conn.checkTenant(inv); err != nil {
 			return cmd.report(usageError(err.Error()), conn, s)
@@ -103,6 +118,26 @@ func (cmd command) run(ctx context.Context, args []string, s streams) int {
 		}
 	}
 	return cmd.report(act(ctx, inv), conn, s)
+}
+
+// defineFlags defines the command's own flags, and returns the function to run.
+func (cmd command) defineFlags(c *invocation) action {
+	if cmd.stale {
+		c.flags.Bool("stale", false,
+			"allow any server to respond, possibly with stale data; works even\nwithout a leader")
+	}
+	if cmd.json {
+		c.flags.Func("format", "output `format`: pretty or json (default: pretty)", func(s string) error {
+			if c.json = s == "json"; !c.json && s != "pretty" {
+				return errors.New("expected pretty or json")
+			}
+			return nil
+		})
+	}
+	if cmd.options == nil {
+		return cmd.action
+	}
+	return cmd.options(c.flags)
 }
 
 // isFlagSet reports whether the named flag appears on the command line.
@@ -135,12 +170,18 @@ func (cmd command) report(err error, conn connection, s streams) int {
 	case errors.As(err, &code):
 		return int(code)
 	case errors.As(err, &usage):
-		fmt.Fprintf(s.stderr, "praetor %s: %v\nUsage: praetor %s %s\nRun 'praetor %s -h' for help.\n",
-			cmd.name, redact.Error(err), cmd.name, cmd.usage, cmd.name)
-		return cmp.Or(cmd.failureCode, exitFailed)
+		s.stderr.printf("praetor %s: %v\n%s\nRun 'praetor %[1]s -h' for help.\n",
+			cmd.name, redact.Error(err), cmd.usageLine())
+	case errors.As(err, new(multilineError)):
+		s.stderr.println("Error!", escapeLines("", redact.Text(err.Error())))
+	default:
+		s.stderr.println("Error!", quote(redact.Text(conn.explain(err))))
 	}
-	fmt.Fprintf(s.stderr, "Error! %s\n", redact.Text(conn.explain(err)))
 	return cmp.Or(cmd.failureCode, exitFailed)
+}
+
+func (cmd command) usageLine() string {
+	return strings.TrimSpace("Usage: praetor " + cmd.name + " " + cmp.Or(cmd.usage, "[options]") + " " + cmd.args)
 }
 
 // help returns the text that -h prints.
@@ -155,7 +196,7 @@ func (cmd command) help(fs *flag.FlagSet) string {
 		}
 	})
 	listed.PrintDefaults()
-	text := fmt.Sprintf("Usage: praetor %s %s\n\n%s\n", cmd.name, cmd.usage, indent(cmd.about))
+	text := cmd.usageLine() + "\n\n" + indent(cmd.about) + "\n"
 	if options.Len() > 0 {
 		text += "\nOptions (with one or two dashes):\n" + options.String()
 	}

@@ -114,7 +114,7 @@ func runScriptCommand(t *testing.T, c script.Command, expand, abbreviate *string
 		args = append(args, expand.Replace(a))
 	}
 	var stdout, stderr bytes.Buffer
-	code := run(t.Context(), args, streams{strings.NewReader(c.Input), &stdout, &stderr})
+	code := run(t.Context(), args, newStreams(strings.NewReader(c.Input), &stdout, &stderr))
 	var b strings.Builder
 	b.WriteString(stdout.String())
 	if stderr.Len() > 0 {
@@ -188,7 +188,7 @@ func TestEveryCommandHasHelp(t *testing.T) {
 			continue // it has its own help
 		}
 		var stdout, stderr bytes.Buffer
-		code := run(t.Context(), append(strings.Fields(c.name), "-h"), streams{nil, &stdout, &stderr})
+		code := run(t.Context(), append(strings.Fields(c.name), "-h"), newStreams(nil, &stdout, &stderr))
 		help := stdout.String()
 		switch {
 		case code != 0 || stderr.Len() > 0:
@@ -244,7 +244,7 @@ func TestConnectionSettingsFromEnvironment(t *testing.T) {
 	t.Setenv("CONSUL_HTTP_ADDR", srv.URL)
 	t.Setenv("CONSUL_HTTP_TOKEN", "secret")
 	var stdout, stderr bytes.Buffer
-	code := run(t.Context(), []string{"catalog", "datacenters"}, streams{nil, &stdout, &stderr})
+	code := run(t.Context(), []string{"catalog", "datacenters"}, newStreams(nil, &stdout, &stderr))
 	if code != 0 || stdout.String() != "dc9\n" || len(tokens) != 1 || tokens[0] != "secret" {
 		t.Errorf("exit %d, %q, %q, tokens %q", code, stdout.String(), stderr.String(), tokens)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"embed"
 	"flag"
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -23,7 +22,7 @@ var completionScripts embed.FS
 func completionCommand() command {
 	return command{
 		name:     "completion",
-		usage:    "bash|zsh|fish",
+		args:     "bash|zsh|fish",
 		synopsis: "print a shell completion script",
 		about: `
 Prints a script that enables tab completion of commands, options and values.
@@ -36,16 +35,14 @@ Prints a script that enables tab completion of commands, options and values.
 			line := fs.String("line", "", "print the completions for the last word of this `text`")
 			return func(ctx context.Context, c *invocation) error {
 				if *line != "" {
-					for _, word := range completions(ctx, *line) {
-						fmt.Fprintln(c.stdout, word)
-					}
+					c.stdout.lines(completions(ctx, *line))
 					return nil
 				}
 				script, err := completionScripts.ReadFile("packaging/completion." + strings.Join(c.args, " "))
 				if err != nil {
 					return usageError("expected bash, zsh or fish")
 				}
-				_, err = c.stdout.Write(script)
+				_, err = c.stdout.raw.Write(script)
 				return err
 			}
 		},
@@ -58,7 +55,7 @@ var optionInHelp = regexp.MustCompile(`(?m)^  -[\w-]+`)
 // listedFlags returns the flags in a command's help, each with one dash.
 func listedFlags(ctx context.Context, cmd command) []string {
 	var help strings.Builder
-	cmd.run(ctx, []string{"-h"}, streams{nil, &help, &help})
+	cmd.run(ctx, []string{"-h"}, newStreams(nil, &help, &help))
 	return mapToStrings(optionInHelp.FindAllString(help.String(), -1), strings.TrimSpace)
 }
 

@@ -88,7 +88,7 @@ func (c *connection) warnIgnored(inv *invocation, s scope) {
 		inv.warnIgnored("with -http-addr", "rpc-addr")
 	}
 	if inv.tokenOrigin == "-token-file" && isFlagSet(inv.flags, "token") {
-		fmt.Fprintln(inv.stderr, "Warning: -token has no effect with -token-file")
+		inv.warn("-token has no effect with -token-file")
 	}
 	if !inv.client.UsesTLS() {
 		inv.warnIgnored("because the address does not start with https://", "ca-file", "ca-path", "client-cert", "client-key", "tls-server-name")

@@ -27,7 +27,7 @@ func TestEveryCommandAcceptsCommonFlags(t *testing.T) {
 			args = append(args, "-"+o+"=default")
 		}
 		var stderr strings.Builder
-		if code := run(t.Context(), append(args, "-stale", "-h"), streams{nil, io.Discard, &stderr}); code != 0 {
+		if code := run(t.Context(), append(args, "-stale", "-h"), newStreams(nil, io.Discard, &stderr)); code != 0 {
 			t.Errorf("%s: exit %d, %s", c.name, code, &stderr)
 		}
 	}

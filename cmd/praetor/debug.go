@@ -24,7 +24,6 @@ import (
 
 var debugCommand = command{
 	name:     "debug",
-	usage:    "[options]",
 	synopsis: "capture agent diagnostics for a bug report",
 	scope:    ownAgent,
 	about: `
@@ -76,9 +75,6 @@ const (
 )
 
 func recordAgent(ctx context.Context, c *invocation, o debugOptions) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
 	if o.duration < time.Second || o.interval < time.Second {
 		return usageError("-duration and -interval must be at least 1s")
 	}
@@ -105,14 +101,14 @@ func recordAgent(ctx context.Context, c *invocation, o debugOptions) error {
 		r.parts = slices.DeleteFunc(r.parts, func(p string) bool { return p == "pprof" })
 		r.recordError("pprof", errors.New("enable_debug is not set on the agent"))
 	}
-	fmt.Fprintf(c.stdout, "Recording %s for %v: %s\n", self.Config.NodeName, o.duration, strings.Join(r.parts, ", "))
+	c.stdout.printf("Recording %s for %v: %s\n", self.Config.NodeName, o.duration, strings.Join(r.parts, ", "))
 	r.run(ctx)
 	r.saveJSON("index.json", map[string]any{
 		"AgentVersion": self.Config.Version, "Duration": o.duration.String(), "Interval": o.interval.String(),
 		"Targets": r.parts, "Missing": r.missing,
 	}, nil)
 	for _, m := range r.missing {
-		fmt.Fprintln(c.stderr, "Warning: not recorded: "+m)
+		c.stderr.println("Warning: not recorded: " + m)
 	}
 	if o.archive {
 		if err := archiveDir(dir); err != nil {
@@ -120,7 +116,7 @@ func recordAgent(ctx context.Context, c *invocation, o debugOptions) error {
 		}
 		dir += ".tar.gz"
 	}
-	fmt.Fprintln(c.stdout, "Saved debug archive: "+dir)
+	c.stdout.println("Saved debug archive: " + dir)
 	return nil
 }
 

@@ -60,7 +60,7 @@ func respellKeys(sample string, style int) string {
 
 func invocationWithFile(name string) *invocation {
 	c := &invocation{args: []string{name}}
-	c.stderr = new(strings.Builder)
+	c.stderr.raw = new(strings.Builder)
 	return c
 }
 

@@ -10,7 +10,8 @@ import (
 
 var eventCommand = command{
 	name:     "event",
-	usage:    "[options] -name=NAME [PAYLOAD]",
+	usage:    "[options] -name=NAME",
+	args:     "[PAYLOAD]",
 	synopsis: "fire a user event",
 	about: `
 Broadcasts a short message to the agents in the cluster using gossip. The
@@ -47,9 +48,5 @@ func fireEvent(ctx context.Context, c *invocation, e api.UserEvent) error {
 		e.Payload = []byte(c.args[0])
 	}
 	id, err := c.client.Event.Fire(ctx, e)
-	if err != nil {
-		return err
-	}
-	fmt.Fprintf(c.stdout, "Event ID: %s\n", id)
-	return nil
+	return c.confirm(err, "Event ID: %s\n", id)
 }

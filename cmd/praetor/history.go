@@ -12,8 +12,10 @@ import (
 
 var historyCommand = command{
 	name:     "history",
-	usage:    "[options] [SERVICE]",
+	args:     "[SERVICE]",
 	synopsis: "show what changed, when, and who changed it",
+	json:     true,
+	stale:    true,
 	about: `
 Prints a timeline, newest first, of checks that changed status, instances and
 nodes that came and went, and changes to tracked keys (see 'kv track').
@@ -29,7 +31,7 @@ after the service or node is gone.
 flapping check cannot hide a key change.`,
 	options: func(fs *flag.FlagSet) action {
 		node := fs.String("node", "", "show the events of the node with this `name` and of its services")
-		options, asJSON := historyFlags(fs), formatFlag(fs)
+		options := historyFlags(fs)
 		return func(ctx context.Context, c *invocation) error {
 			o, err := options()
 			if err := errors.Join(err, rejectEmptyFlags(fs, "node")); err != nil {
@@ -43,7 +45,7 @@ flapping check cannot hide a key change.`,
 			case len(c.args) == 1 && c.args[0] == "":
 				return usageError("the service name is empty: omit it to show everything")
 			}
-			return explainHistoryRead(showHistory(ctx, newTimeline(c), *node, o, *asJSON))
+			return explainHistoryRead(showHistory(ctx, newTimeline(c), *node, o))
 		}
 	},
 }
@@ -53,7 +55,6 @@ flapping check cannot hide a key change.`,
 func historyFlags(fs *flag.FlagSet) func() (client.HistoryOptions, error) {
 	limit := fs.Int("limit", 20, "show at most this `number` of writes")
 	since := fs.Duration("since", 0, "show only what happened within this `duration`, such as 2h")
-	stale := staleFlag(fs)
 	return func() (o client.HistoryOptions, err error) {
 		switch {
 		case *limit < 1:
@@ -61,11 +62,11 @@ func historyFlags(fs *flag.FlagSet) func() (client.HistoryOptions, error) {
 		case isFlagSet(fs, "since") && *since <= 0:
 			return o, usageError("-since must be a positive duration, such as 2h")
 		}
-		return client.HistoryOptions{QueryOptions: readOptions(*stale), Limit: *limit, Since: *since}, nil
+		return client.HistoryOptions{Limit: *limit, Since: *since}, nil
 	}
 }
 
-func showHistory(ctx context.Context, t *timeline, node string, o client.HistoryOptions, asJSON bool) (err error) {
+func showHistory(ctx context.Context, t *timeline, node string, o client.HistoryOptions) (err error) {
 	var all struct {
 		Health client.HealthHistory
 		Keys   *client.KeyHistory `json:",omitempty"`
@@ -88,21 +89,21 @@ func showHistory(ctx context.Context, t *timeline, node string, o client.History
 	switch {
 	case err != nil:
 		return err
-	case asJSON:
-		return printJSON(t.stdout, all)
+	case t.json:
+		return t.stdout.json(all)
 	case !all.Health.Recording:
 		return errNotRecording
 	}
-	t.addHealthEvents(ctx, all.Health.Events, o.QueryOptions)
+	t.addHealthEvents(ctx, all.Health.Events)
 	if all.Keys != nil {
-		t.addKeyVersions(ctx, all.Keys.Versions, keysMeta.Index, o.QueryOptions)
+		t.addKeyVersions(ctx, all.Keys.Versions, keysMeta.Index)
 	}
 	t.print()
 	t.printCoverage("health events"+subject, len(all.Health.Events), all.Health.HistoryCoverage, o)
 	switch {
 	case all.Keys == nil:
 	case len(all.Keys.Versions)+len(all.Keys.Truncated) == 0:
-		fmt.Fprintln(t.stderr, "No key changes found. Only tracked keys have a history; see 'praetor kv track -h'.")
+		t.stderr.println("No key changes found. Only tracked keys have a history; see 'praetor kv track -h'.")
 	default:
 		t.printCoverage("key changes", len(all.Keys.Versions), all.Keys.HistoryCoverage, o)
 	}
@@ -114,7 +115,7 @@ func showHistory(ctx context.Context, t *timeline, node string, o client.History
 func recentKeyChanges(ctx context.Context, c *invocation, o client.HistoryOptions) (*client.KeyHistory, client.QueryMeta, error) {
 	keys, meta, err := c.client.History.Tree(ctx, "", o)
 	if e := (*client.Error)(nil); errors.As(err, &e) && strings.HasPrefix(e.Message, "Permission denied") {
-		fmt.Fprintln(c.stderr, "Key changes are omitted because the token may not list all keys; use 'praetor kv history -recurse PREFIX'.")
+		c.stderr.println("Key changes are omitted because the token may not list all keys; use 'praetor kv history -recurse PREFIX'.")
 		return nil, meta, nil
 	}
 	return &keys, meta, err

@@ -35,7 +35,7 @@ func TestHistoryCommandsExplainAnOldAgent(t *testing.T) {
 	t.Setenv("CONSUL_HTTP_ADDR", s.URL)
 	for _, line := range []string{"history", "kv track", "kv track a", "kv history a", "kv history -purge a", "kv revert -to=1 a"} {
 		var out bytes.Buffer
-		if code := run(t.Context(), strings.Fields(line), streams{nil, &out, &out}); code != exitFailed || !strings.Contains(out.String(), "too old") {
+		if code := run(t.Context(), strings.Fields(line), newStreams(nil, &out, &out)); code != exitFailed || !strings.Contains(out.String(), "too old") {
 			t.Errorf("%s: exit %d: %s", line, code, &out)
 		}
 	}
@@ -54,7 +54,7 @@ func TestHistoryCommandsReportFilteredResults(t *testing.T) {
 	t.Setenv("CONSUL_HTTP_ADDR", s.URL)
 	for _, line := range []string{"history", "history web", "kv track", "kv history -recurse a/"} {
 		var out bytes.Buffer
-		if code := run(t.Context(), strings.Fields(line), streams{nil, &out, &out}); code != 0 || !strings.Contains(out.String(), "token may not read") {
+		if code := run(t.Context(), strings.Fields(line), newStreams(nil, &out, &out)); code != 0 || !strings.Contains(out.String(), "token may not read") {
 			t.Errorf("%s: exit %d: %s", line, code, &out)
 		}
 	}

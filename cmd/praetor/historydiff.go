@@ -128,17 +128,3 @@ func clipLine(line string, start int) string {
 	}
 	return line
 }
-
-// escapeControls replaces the characters that a terminal would not print, or would act
-// on, with Go escape sequences.
-func escapeControls(s string) string {
-	var b strings.Builder
-	for _, r := range s {
-		if strconv.IsPrint(r) {
-			b.WriteRune(r)
-		} else {
-			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
-		}
-	}
-	return b.String()
-}

@@ -47,9 +47,9 @@ func (t *timeline) print() {
 		if e.time != nil {
 			when = t.timeAndAge(*e.time)
 		}
-		fmt.Fprintf(t.stdout, "%s  index %d  %s\n", when, e.index, escapeControls(e.title))
+		t.stdout.printf("%s  index %d  %s\n", when, e.index, e.title)
 		for _, line := range e.details {
-			fmt.Fprintln(t.stdout, detailIndent+escapeControls(line))
+			t.stdout.println(detailIndent + line)
 		}
 	}
 }
@@ -62,32 +62,32 @@ func (t *timeline) timeAndAge(when time.Time) string {
 func (t *timeline) printCoverage(what string, n int, c client.HistoryCoverage, o client.HistoryOptions) {
 	switch {
 	case c.More:
-		fmt.Fprintf(t.stderr, "Older %s are not shown; raise -limit to see them.\n", what)
+		t.stderr.printf("Older %s are not shown; raise -limit to see them.\n", what)
 		return
 	case n == 0 && o.Since > 0:
-		fmt.Fprintf(t.stderr, "No %s in the last %s.\n", what, o.Since)
+		t.stderr.printf("No %s in the last %s.\n", what, o.Since)
 	case n == 0 && c.Since != nil:
-		fmt.Fprintf(t.stderr, "No %s found. Recording began %s ago.\n", what, formatAge(t.now.Sub(*c.Since)))
+		t.stderr.printf("No %s found. Recording began %s ago.\n", what, formatAge(t.now.Sub(*c.Since)))
 	case n == 0:
-		fmt.Fprintf(t.stderr, "No %s found.\n", what)
+		t.stderr.printf("No %s found.\n", what)
 	}
 	for _, lost := range c.Truncated[:min(len(c.Truncated), maxTruncations)] {
 		reason := cmp.Or(truncationReasons[lost.Reason], lost.Reason)
 		subject := "Part of the history"
 		if lost.Subject != "" {
-			subject = "The history of " + escapeControls(lost.Subject)
+			subject = "The history of " + lost.Subject
 		}
-		fmt.Fprintf(t.stderr, "%s up to index %d %s.\n", subject, lost.Index, reason)
+		t.stderr.printf("%s up to index %d %s.\n", subject, lost.Index, reason)
 	}
 	if more := len(c.Truncated) - maxTruncations; more > 0 {
-		fmt.Fprintf(t.stderr, "Other truncated histories: %d; -format=json lists them.\n", more)
+		t.stderr.printf("Other truncated histories: %d; -format=json lists them.\n", more)
 	}
 }
 
 // noteFiltered tells the user if ACLs hid part of a result.
 func (t *timeline) noteFiltered(filtered bool) {
 	if filtered {
-		fmt.Fprintln(t.stderr, "Some results are omitted because the token may not read them.")
+		t.stderr.println("Some results are omitted because the token may not read them.")
 	}
 }
 
@@ -101,13 +101,13 @@ var truncationReasons = map[string]string{
 
 // writer returns the line that says who made a change, or nothing if no token was
 // involved. It includes the token's description if the caller may read it.
-func (t *timeline) writer(ctx context.Context, accessorID string, o client.QueryOptions) []string {
+func (t *timeline) writer(ctx context.Context, accessorID string) []string {
 	if accessorID == "" {
 		return nil
 	}
 	description, known := t.writers[accessorID]
 	if !known && len(t.writers) < maxWriterLookups {
-		if token, _, err := t.client.ACL.Tokens.Get(ctx, accessorID, o); err == nil {
+		if token, _, err := t.client.ACL.Tokens.Get(ctx, accessorID, client.QueryOptions{}); err == nil {
 			description = token.Description
 		}
 		t.writers[accessorID] = description
@@ -118,13 +118,14 @@ func (t *timeline) writer(ctx context.Context, accessorID string, o client.Query
 	return []string{fmt.Sprintf("by token %s (%s)", accessorID, clipLine(description, 0))}
 }
 
-func (t *timeline) addHealthEvents(ctx context.Context, events []client.HealthEvent, o client.QueryOptions) {
+func (t *timeline) addHealthEvents(ctx context.Context, events []client.HealthEvent) {
 	for _, e := range events {
 		var details []string
 		if output := strings.TrimSpace(e.Output); output != "" {
-			details = previewLines("", strings.Split(output, "\n"), maxOutputLines, 0)
+			lines := strings.Split(strings.ReplaceAll(output, "\r\n", "\n"), "\n")
+			details = previewLines(quoteMarker, lines, maxOutputLines, 0)
 		}
-		writer := t.writer(ctx, e.AccessorID, o)
+		writer := t.writer(ctx, e.AccessorID)
 		if len(writer) > 0 && e.Type == "check" && e.From != "" {
 			writer[0] = "reported " + writer[0] // the token did not cause the new status
 		}
@@ -154,7 +155,7 @@ func describeEvent(e client.HealthEvent) string {
 
 // addKeyVersions adds one entry for each write. versions is ordered newest first, and
 // was read at the index asOf.
-func (t *timeline) addKeyVersions(ctx context.Context, versions []client.KeyVersion, asOf uint64, o client.QueryOptions) {
+func (t *timeline) addKeyVersions(ctx context.Context, versions []client.KeyVersion, asOf uint64) {
 	var newer []client.KeyVersion
 	for len(newer) < len(versions) {
 		write := versions[len(newer):]
@@ -162,7 +163,7 @@ func (t *timeline) addKeyVersions(ctx context.Context, versions []client.KeyVers
 			write = write[:end]
 		}
 		e := describeWrite(write)
-		e.details = slices.Concat(e.details, t.writer(ctx, write[0].AccessorID, o), t.undoLines(ctx, write, newer, asOf, o))
+		e.details = slices.Concat(e.details, t.writer(ctx, write[0].AccessorID), t.undoLines(ctx, write, newer, asOf))
 		t.entries = append(t.entries, e)
 		newer = versions[:len(newer)+len(write)]
 	}
@@ -204,14 +205,14 @@ func describeVersion(v client.KeyVersion) (title string, diff []string) {
 
 // undoLines returns the commands that undo a write, given all newer versions. The
 // commands fail if one of their keys changes after asOf.
-func (t *timeline) undoLines(ctx context.Context, write, newer []client.KeyVersion, asOf uint64, o client.QueryOptions) (lines []string) {
+func (t *timeline) undoLines(ctx context.Context, write, newer []client.KeyVersion, asOf uint64) (lines []string) {
 	if slices.ContainsFunc(write, func(v client.KeyVersion) bool { return !v.Created && v.Previous == nil }) {
 		return nil // the earlier state is unknown
 	}
 	to := write[0].Index - 1
 	if len(write) > 1 {
 		// Reverting the folder would also undo later changes to unrelated keys in it.
-		switch prefix := t.revertiblePrefix(ctx, write, o); {
+		switch prefix := t.revertiblePrefix(ctx, write); {
 		case prefix == "":
 		case !slices.ContainsFunc(newer, func(v client.KeyVersion) bool { return strings.HasPrefix(v.Key, prefix) }):
 			return []string{"undo: " + revertCommandLine(t.flags, prefix, client.RevertOptions{To: to, Recurse: true, CAS: asOf})}
@@ -234,7 +235,7 @@ func (t *timeline) undoLines(ctx context.Context, write, newer []client.KeyVersi
 
 // revertiblePrefix returns a prefix of all keys in write that a recursive revert
 // accepts, or "". It prefers a folder.
-func (t *timeline) revertiblePrefix(ctx context.Context, write []client.KeyVersion, o client.QueryOptions) string {
+func (t *timeline) revertiblePrefix(ctx context.Context, write []client.KeyVersion) string {
 	common := write[0].Key
 	for _, v := range write {
 		for !strings.HasPrefix(v.Key, common) {
@@ -242,7 +243,7 @@ func (t *timeline) revertiblePrefix(ctx context.Context, write []client.KeyVersi
 		}
 	}
 	common = strings.ToValidUTF8(common, "")
-	tracked, _, _ := t.client.History.Tracked(ctx, o) // without it, the keys are undone one by one
+	tracked, _, _ := t.client.History.Tracked(ctx, client.QueryOptions{}) // without it, the keys are undone one by one
 	for _, prefix := range []string{common[:strings.LastIndex(common, "/")+1], common} {
 		// A prefix wider than the one listed could include changes that were not shown.
 		listed := len(t.args) == 0 || strings.HasPrefix(prefix, strings.TrimPrefix(t.args[0], "/"))

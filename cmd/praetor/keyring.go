@@ -16,7 +16,6 @@ import (
 
 var keygenCommand = command{
 	name:     "keygen",
-	usage:    "",
 	synopsis: "generate a gossip encryption key",
 	local:    true,
 	about: `
@@ -29,19 +28,14 @@ cluster the same key, preferably with "encrypt" in a configuration file. The
 
 Each agent stores its keys in DATA-DIR/serf/local.keyring. To rotate keys in
 a running cluster, see 'praetor keyring -h'.`,
-	options: func(*flag.FlagSet) action {
-		return func(_ context.Context, c *invocation) error {
-			if err := noArguments(c); err != nil {
-				return err
-			}
-			var b [32]byte
-			rand.Read(b[:]) // never fails
-			key, err := keyring.NewKey(b[:])
-			if err == nil {
-				fmt.Fprintln(c.stdout, key.Encode())
-			}
-			return err
+	action: func(_ context.Context, c *invocation) error {
+		var b [32]byte
+		rand.Read(b[:]) // never fails
+		key, err := keyring.NewKey(b[:])
+		if err == nil {
+			c.stdout.println(key.Encode())
 		}
+		return err
 	},
 }
 
@@ -49,6 +43,7 @@ var keyringCommand = command{
 	name:     "keyring",
 	usage:    "[options] -list | -install=KEY | -use=KEY | -remove=KEY",
 	synopsis: "list and rotate gossip encryption keys",
+	json:     true,
 	about: `
 Lists or changes the gossip keys on all live members in all datacenters.
 Members encrypt with the primary key and can decrypt with any installed key.
@@ -77,23 +72,18 @@ member that missed -install needs it there to rejoin.`,
 		fs.StringVar(&k.use, "use", "", "make an installed `KEY` the primary key")
 		fs.StringVar(&k.remove, "remove", "", "remove a `KEY` other than the primary key")
 		fs.Int("relay-factor", 0, "")
-		k.asJSON = formatFlag(fs)
 		return k.run
 	},
 }
 
 // keyringOptions holds the flags of the keyring command. Every field except localOnly
-// and asJSON is an action, and exactly one action must be set.
+// is an action, and exactly one action must be set.
 type keyringOptions struct {
 	list, listPrimary, localOnly bool
 	install, use, remove         string
-	asJSON                       *bool
 }
 
 func (k *keyringOptions) run(ctx context.Context, c *invocation) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
 	actions := 0
 	for _, isSet := range []bool{k.list, k.listPrimary, k.install != "", k.use != "", k.remove != ""} {
 		if isSet {
@@ -105,7 +95,7 @@ func (k *keyringOptions) run(ctx context.Context, c *invocation) error {
 		return usageError("exactly one of -list, -list-primary, -install, -use and -remove is required")
 	case k.localOnly && !k.list && !k.listPrimary:
 		return usageError("-local-only requires -list or -list-primary: key changes always apply to all datacenters")
-	case *k.asJSON && !k.list && !k.listPrimary:
+	case c.json && !k.list && !k.listPrimary:
 		return usageError("-format=json requires -list or -list-primary")
 	}
 	c.warnIgnored("in Praetor", "relay-factor")
@@ -118,8 +108,8 @@ func (k *keyringOptions) run(ctx context.Context, c *invocation) error {
 	case k.remove != "":
 		return changeKeyring(ctx, c, "Removing", operator.KeyringRemove, k.remove)
 	}
-	if !*k.asJSON {
-		fmt.Fprintln(c.stdout, "==> Gathering installed encryption keys...")
+	if !c.json {
+		c.stdout.println("==> Gathering installed encryption keys...")
 	}
 	rings, err := operator.Keyrings(ctx, k.localOnly)
 	if k.listPrimary {
@@ -127,16 +117,14 @@ func (k *keyringOptions) run(ctx context.Context, c *invocation) error {
 			rings[i].Keys = rings[i].PrimaryKeys
 		}
 	}
-	if err == nil && *k.asJSON {
-		return printJSON(c.stdout, rings)
-	}
-	for _, r := range rings {
-		if k.listPrimary {
-			r.PrimaryKeys = nil
+	return c.show(rings, err, func() {
+		for _, r := range rings {
+			if k.listPrimary {
+				r.PrimaryKeys = nil
+			}
+			printKeyring(c, r)
 		}
-		printKeyring(c, r)
-	}
-	return err
+	})
 }
 
 // printKeyring prints the keys of a gossip pool, with the primary keys first.
@@ -145,12 +133,9 @@ func printKeyring(c *invocation, r api.Keyring) {
 	if r.WAN {
 		pool = "WAN"
 	}
-	fmt.Fprintf(c.stdout, "\n%s:\n", pool)
+	c.stdout.printf("\n%s:\n", pool)
 	keys := slices.SortedFunc(maps.Keys(r.Keys), func(a, b string) int {
-		if d := r.PrimaryKeys[b] - r.PrimaryKeys[a]; d != 0 {
-			return d
-		}
-		return cmp.Compare(a, b)
+		return cmp.Or(r.PrimaryKeys[b]-r.PrimaryKeys[a], cmp.Compare(a, b))
 	})
 	for _, k := range keys {
 		note := ""
@@ -160,7 +145,7 @@ func printKeyring(c *invocation, r api.Keyring) {
 		if missing := r.Lacking[k]; len(missing) > 0 {
 			note += ", missing on " + strings.Join(missing, ", ")
 		}
-		fmt.Fprintf(c.stdout, "  %s [%d/%d]%s\n", k, r.Keys[k], r.NumNodes, note)
+		c.stdout.printf("  %s [%d/%d]%s\n", k, r.Keys[k], r.NumNodes, note)
 	}
 	printFailedMembers(c, r)
 }
@@ -168,7 +153,7 @@ func printKeyring(c *invocation, r api.Keyring) {
 // printFailedMembers prints the members that did not respond.
 func printFailedMembers(c *invocation, r api.Keyring) {
 	if len(r.Failed) > 0 {
-		fmt.Fprintf(c.stdout, "  unreachable: %s; if the keys changed while a member was down, restart it with the new key in -encrypt\n", strings.Join(r.Failed, ", "))
+		c.stdout.printf("  unreachable: %s; if the keys changed while a member was down, restart it with the new key in -encrypt\n", strings.Join(r.Failed, ", "))
 	}
 }
 
@@ -179,7 +164,7 @@ func changeKeyring(ctx context.Context, c *invocation, verb string, apply func(c
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(c.stdout, "==> %s gossip encryption key...\n", verb)
+	c.stdout.printf("==> %s gossip encryption key...\n", verb)
 	if err := apply(ctx, key); err != nil {
 		return err
 	}

@@ -16,8 +16,10 @@ import (
 
 var kvGetCommand = command{
 	name:     "kv get",
-	usage:    "[options] [KEY_OR_PREFIX]",
+	args:     "[KEY_OR_PREFIX]",
 	synopsis: "read a key, or all keys with a prefix",
+	json:     true,
+	stale:    true,
 	about: `
 Prints the value of a key.
 
@@ -26,7 +28,8 @@ Prints the value of a key.
 
 With -recurse, prints every key under the prefix with its value. With -keys,
 prints only key names, by default up to the next slash. Combine the two to
-list every key name in full.
+list every key name in full. In lists and with -detailed, control characters
+are escaped, and a value's further lines begin with "|".
 
     $ praetor kv get -recurse redis/
     redis/config/connections:5
@@ -50,7 +53,6 @@ shows the -after option that continues the listing.
 		fs.BoolVar(&o.base64, "base64", false, "show values in base64")
 		fs.IntVar(&o.page.Limit, "limit", 0, "with -keys or -recurse, print at most this `number` of keys")
 		fs.StringVar(&o.page.After, "after", "", "with -keys or -recurse, start after the `key` with this full name")
-		stale, asJSON := staleFlag(fs), formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
 			switch hasLimit := isFlagSet(fs, "limit"); {
 			case (hasLimit || isFlagSet(fs, "after")) && !o.keys && !o.recurse:
@@ -64,9 +66,7 @@ shows the -after option that continues the listing.
 			case !o.recurse:
 				c.warnIgnored("without -keys", "separator")
 			}
-			o.asJSON = *asJSON
 			o.page.After = strings.TrimPrefix(o.page.After, "/") // like the key
-			o.queryOptions = readOptions(*stale)
 			if o.recurse && !isFlagSet(fs, "separator") {
 				o.separator = ""
 			}
@@ -76,10 +76,9 @@ shows the -after option that continues the listing.
 }
 
 type kvGetOptions struct {
-	recurse, keys, detailed, base64, asJSON bool
-	separator                               string
-	page                                    client.PageOptions
-	queryOptions                            client.QueryOptions
+	recurse, keys, detailed, base64 bool
+	separator                       string
+	page                            client.PageOptions
 }
 
 func kvGet(ctx context.Context, c *invocation, o kvGetOptions) error {
@@ -89,53 +88,29 @@ func kvGet(ctx context.Context, c *invocation, o kvGetOptions) error {
 	}
 	switch {
 	case o.keys:
-		page, _, err := c.client.KV.KeysPage(ctx, key, o.separator, o.page, o.queryOptions)
+		page, _, err := c.client.KV.KeysPage(ctx, key, o.separator, o.page, client.QueryOptions{})
 		defer printNextPage(c, page.Next)
-		if err == nil && o.asJSON {
-			return printJSON(c.stdout, page.Items)
-		}
-		for _, name := range page.Items {
-			fmt.Fprintln(c.stdout, name)
-		}
-		return err
+		return c.show(page.Items, err, func() { c.stdout.lines(page.Items) })
 	case o.recurse:
-		page, _, err := c.client.KV.ListPage(ctx, key, o.page, o.queryOptions)
+		page, _, err := c.client.KV.ListPage(ctx, key, o.page, client.QueryOptions{})
 		defer printNextPage(c, page.Next)
-		if err == nil && o.asJSON {
-			return printJSON(c.stdout, page.Items)
-		}
-		for i, e := range page.Items {
-			switch {
-			case !o.detailed:
-				fmt.Fprintf(c.stdout, "%s:%s\n", e.Key, o.value(e))
-				continue
-			case i > 0:
-				fmt.Fprintln(c.stdout)
-			}
-			o.printDetails(c, e)
-		}
-		return err
+		return c.show(page.Items, err, func() { o.printEntries(c.stdout, page.Items...) })
 	}
-	e, _, err := c.client.KV.Get(ctx, key, o.queryOptions)
+	e, _, err := c.client.KV.Get(ctx, key, client.QueryOptions{})
 	switch {
-	case err != nil:
-		return err
-	case e == nil:
+	case err == nil && e == nil:
 		return fmt.Errorf("No key exists at: %s", key)
-	case o.asJSON:
-		return printJSON(c.stdout, e)
-	case o.detailed:
-		o.printDetails(c, *e)
-	default:
-		fmt.Fprintln(c.stdout, o.value(*e))
+	case err == nil && !c.json && !o.detailed:
+		_, err = fmt.Fprintln(c.stdout.raw, o.value(*e))
+		return err
 	}
-	return nil
+	return c.show(e, err, func() { o.printEntries(c.stdout, *e) })
 }
 
 // printNextPage tells the user how to continue a listing, if it has another page.
 func printNextPage(c *invocation, after string) {
 	if after != "" {
-		fmt.Fprintf(c.stderr, "More keys follow; continue with -after=%s\n", shell.Quote(after))
+		c.stderr.printf("More keys follow; continue with -after=%s\n", shell.Quote(after))
 	}
 }
 
@@ -160,25 +135,29 @@ func (o kvGetOptions) value(e kv.Entry) string {
 	return string(e.Value)
 }
 
-func (o kvGetOptions) printDetails(c *invocation, e kv.Entry) {
-	session := e.Session
-	if session == "" {
-		session = "-"
-	}
-	for _, line := range []struct {
-		name  string
-		value any
-	}{
-		{"CreateIndex", e.CreateIndex}, {"Flags", e.Flags}, {"Key", e.Key}, {"LockIndex", e.LockIndex},
-		{"ModifyIndex", e.ModifyIndex}, {"Session", session}, {"Value", o.value(e)},
-	} {
-		fmt.Fprintf(c.stdout, "%-16s %v\n", line.name, line.value)
+func (o kvGetOptions) printEntries(out output, entries ...kv.Entry) {
+	for i, e := range entries {
+		if !o.detailed {
+			out.printf("%s:%s\n", e.Key, quote(o.value(e)))
+			continue
+		}
+		if i > 0 {
+			out.println()
+		}
+		out.printf(`CreateIndex      %d
+Flags            %d
+Key              %s
+LockIndex        %d
+ModifyIndex      %d
+Session          %s
+Value            %s
+`, e.CreateIndex, e.Flags, e.Key, e.LockIndex, e.ModifyIndex, orDash(e.Session), quote(o.value(e)))
 	}
 }
 
 var kvPutCommand = command{
 	name:     "kv put",
-	usage:    "[options] KEY [DATA]",
+	args:     "KEY [DATA]",
 	synopsis: "write a key",
 	about: `
 Writes a key. DATA is the value itself, @FILE to read it from a file, or - to
@@ -257,7 +236,7 @@ func kvPut(ctx context.Context, c *invocation, e kv.Entry, mode string, decode, 
 	}
 	if len(c.args) == 2 {
 		if c.looksLikeFlag(c.args[1]) {
-			c.warn([]string{"the value looks like an option but is stored as it is; options must come before the key"})
+			c.warn("the value looks like an option but is stored as it is; options must come before the key")
 		}
 		if e.Value, err = readData(c.args[1], c.stdin); err != nil {
 			return err
@@ -292,11 +271,7 @@ func kvPut(ctx context.Context, c *invocation, e kv.Entry, mode string, decode, 
 	if err == nil && !ok {
 		err = fmt.Errorf("Did not write to %s: %s", e.Key, failureMsg)
 	}
-	if err != nil {
-		return err
-	}
-	fmt.Fprintf(c.stdout, "Success! %s: %s\n", successMsg, e.Key)
-	return nil
+	return c.confirm(err, "Success! %s: %s\n", successMsg, e.Key)
 }
 
 // readData returns the contents of a file for @FILE, standard input for -, and
@@ -320,7 +295,7 @@ func readData(arg string, stdin io.Reader) ([]byte, error) {
 
 var kvDeleteCommand = command{
 	name:     "kv delete",
-	usage:    "[options] KEY_OR_PREFIX",
+	args:     "KEY_OR_PREFIX",
 	synopsis: "delete a key, or all keys with a prefix",
 	about: `
 Deletes a key. Deleting a key that does not exist is not an error.
@@ -366,35 +341,21 @@ func kvDelete(ctx context.Context, c *invocation, recurse, cas bool, index uint6
 	case cas && index == 0:
 		return usageError("-cas requires a -modify-index greater than 0")
 	case recurse:
-		if err := c.client.KV.DeleteTree(ctx, key); err != nil {
-			return err
-		}
-		fmt.Fprintf(c.stdout, "Success! Deleted keys with prefix: %s\n", key)
-		return nil
+		return c.confirm(c.client.KV.DeleteTree(ctx, key), "Success! Deleted keys with prefix: %s\n", key)
 	case cas:
-		ok, err := c.client.KV.DeleteCAS(ctx, key, index)
-		if err == nil && !ok {
-			err = fmt.Errorf("Did not delete key %s: CAS failed", key)
-		}
-		if err != nil {
-			return err
+		var ok bool
+		if ok, err = c.client.KV.DeleteCAS(ctx, key, index); err == nil && !ok {
+			return fmt.Errorf("Did not delete key %s: CAS failed", key)
 		}
 	default:
-		if err := c.client.KV.Delete(ctx, key); err != nil {
-			return err
-		}
+		err = c.client.KV.Delete(ctx, key)
 	}
-	fmt.Fprintf(c.stdout, "Success! Deleted key: %s\n", key)
-	return nil
+	return c.confirm(err, "Success! Deleted key: %s\n", key)
 }
 
 func kvDeleteAll(ctx context.Context, c *invocation, cas bool) error {
 	if len(c.args) > 0 || cas {
 		return usageError("cannot combine -all with a key or with -cas")
 	}
-	if err := c.client.KV.DeleteAll(ctx); err != nil {
-		return err
-	}
-	fmt.Fprintln(c.stdout, "Success! Deleted all keys")
-	return nil
+	return c.confirm(c.client.KV.DeleteAll(ctx), "Success! Deleted all keys\n")
 }

@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"strings"
 
+	"praetor/api/client"
 	"praetor/internal/lib/textfile"
 	"praetor/kv"
 )
@@ -25,38 +26,36 @@ type exportEntry struct {
 
 var kvExportCommand = command{
 	name:     "kv export",
-	usage:    "[options] [PREFIX]",
+	args:     "[PREFIX]",
 	synopsis: "export keys and values as JSON",
+	stale:    true,
 	about: `
 Prints all keys under the prefix, with their values and flags, in the JSON
 format that 'kv import' reads. Indexes and locks are not exported.
 
     $ praetor kv export redis/ > redis.json`,
-	options: func(fs *flag.FlagSet) action {
-		stale := staleFlag(fs)
-		return func(ctx context.Context, c *invocation) error {
-			prefix, err := keyArgument(c.args, true)
-			if err != nil {
-				return err
-			}
-			entries, _, err := c.client.KV.List(ctx, prefix, readOptions(*stale))
-			if err != nil {
-				return err
-			}
-			out := make([]exportEntry, len(entries))
-			for i, e := range entries {
-				out[i] = exportEntry{e.Key, e.Flags, append([]byte{}, e.Value...)}
-			}
-			b, err := json.MarshalIndent(out, "", "\t")
-			fmt.Fprintf(c.stdout, "%s\n", b)
+	action: func(ctx context.Context, c *invocation) error {
+		prefix, err := keyArgument(c.args, true)
+		if err != nil {
 			return err
 		}
+		entries, _, err := c.client.KV.List(ctx, prefix, client.QueryOptions{})
+		if err != nil {
+			return err
+		}
+		out := make([]exportEntry, len(entries))
+		for i, e := range entries {
+			out[i] = exportEntry{e.Key, e.Flags, append([]byte{}, e.Value...)}
+		}
+		enc := json.NewEncoder(c.stdout.raw)
+		enc.SetIndent("", "\t")
+		return enc.Encode(out)
 	},
 }
 
 var kvImportCommand = command{
 	name:     "kv import",
-	usage:    "[options] DATA",
+	args:     "DATA",
 	synopsis: "import keys from a JSON export",
 	about: `
 Writes the keys in the output of 'kv export'. DATA is the JSON itself, @FILE
@@ -97,7 +96,7 @@ func kvImport(ctx context.Context, c *invocation, prefix string) error {
 		if err := c.client.KV.Put(ctx, k.Key, *k.Value, k.Flags); err != nil {
 			return withProgress(i, len(keys), fmt.Errorf("key %s: %w", k.Key, err))
 		}
-		fmt.Fprintf(c.stdout, "Imported: %s\n", k.Key)
+		c.stdout.printf("Imported: %s\n", k.Key)
 	}
 	return nil
 }

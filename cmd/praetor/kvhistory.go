@@ -14,8 +14,10 @@ import (
 
 var kvTrackCommand = command{
 	name:     "kv track",
-	usage:    "[options] [PREFIX]",
+	args:     "[PREFIX]",
 	synopsis: "record the history of keys with a prefix",
+	json:     true,
+	stale:    true,
 	about: `
 Starts recording every change to the keys that start with PREFIX, for
 'kv history' and 'kv revert'. The prefix / matches every key. Anyone who may
@@ -31,13 +33,12 @@ requires -purge.`,
 	options: func(fs *flag.FlagSet) action {
 		stop := fs.Bool("stop", false, "stop tracking the prefix and discard its history")
 		purge := fs.Bool("purge", false, "with -stop, confirm that the recorded versions are to be discarded")
-		stale, asJSON := staleFlag(fs), formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
 			if *purge && !*stop {
 				return usageError("-purge requires -stop; to erase old values and keep tracking, use 'praetor kv history -purge'")
 			}
 			if len(c.args) == 0 && !*stop {
-				return explainHistoryRead(listTracked(ctx, newTimeline(c), readOptions(*stale), *asJSON))
+				return explainHistoryRead(listTracked(ctx, newTimeline(c)))
 			}
 			if len(c.args) == 0 || c.args[0] == "" {
 				return usageError("a prefix is required: use / for every key")
@@ -52,11 +53,8 @@ requires -purge.`,
 			if *stop {
 				return explainOldAgent(kvUntrack(ctx, c, prefix, *purge))
 			}
-			if err := c.client.History.Track(ctx, prefix); err != nil {
-				return explainOldAgent(err)
-			}
-			fmt.Fprintf(c.stdout, "Success! Tracking keys with prefix: %s\n", c.args[0])
-			return nil
+			err = explainOldAgent(c.client.History.Track(ctx, prefix))
+			return c.confirm(err, "Success! Tracking keys with prefix: %s\n", c.args[0])
 		}
 	},
 }
@@ -79,31 +77,33 @@ func kvUntrack(ctx context.Context, c *invocation, prefix string, purge bool) er
 	if err := c.client.History.Untrack(ctx, prefix); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.stdout, "Success! Stopped tracking keys with prefix: %s\n", c.args[0])
+	c.stdout.printf("Success! Stopped tracking keys with prefix: %s\n", c.args[0])
 	if len(h.Versions) > 0 {
-		fmt.Fprintln(c.stderr, "Their recorded versions were discarded, except where another tracked prefix covers them.")
+		c.stderr.println("Their recorded versions were discarded, except where another tracked prefix covers them.")
 	}
 	return nil
 }
 
-func listTracked(ctx context.Context, t *timeline, o client.QueryOptions, asJSON bool) error {
-	tracked, meta, err := t.client.History.Tracked(ctx, o)
+func listTracked(ctx context.Context, t *timeline) error {
+	tracked, meta, err := t.client.History.Tracked(ctx, client.QueryOptions{})
 	if err != nil {
 		return err
 	}
 	defer t.noteFiltered(meta.Filtered)
-	if len(tracked) == 0 && !asJSON && !meta.Filtered {
-		fmt.Fprintln(t.stderr, "No tracked prefixes found. Start with 'praetor kv track PREFIX'.")
+	if len(tracked) == 0 && !t.json && !meta.Filtered {
+		t.stderr.println("No tracked prefixes found. Start with 'praetor kv track PREFIX'.")
 	}
-	return printList(t.stdout, asJSON, tracked, []string{"Prefix", "Since"}, func(p client.TrackedPrefix) []string {
-		return []string{escapeControls(cmp.Or(p.Prefix, "/")), fmt.Sprintf("%s  index %d", t.timeAndAge(p.Since), p.Index)}
+	return showTable(t.invocation, tracked, nil, []string{"Prefix", "Since"}, func(p client.TrackedPrefix) []string {
+		return []string{cmp.Or(p.Prefix, "/"), fmt.Sprintf("%s  index %d", t.timeAndAge(p.Since), p.Index)}
 	})
 }
 
 var kvHistoryCommand = command{
 	name:     "kv history",
-	usage:    "[options] KEY_OR_PREFIX",
+	args:     "KEY_OR_PREFIX",
 	synopsis: "list or purge the versions of a tracked key",
+	json:     true,
+	stale:    true,
 	about: `
 Lists the changes to a tracked key (see 'kv track'), newest first, each with
 its writer and the command that undoes it. Long values are abbreviated;
@@ -123,7 +123,7 @@ reach the servers' Raft logs, their snapshots or your backups.
 	options: func(fs *flag.FlagSet) action {
 		recurse := fs.Bool("recurse", false, "include all keys that start with the prefix")
 		purge := fs.Bool("purge", false, "erase the old values instead of listing them")
-		options, asJSON := historyFlags(fs), formatFlag(fs)
+		options := historyFlags(fs)
 		return func(ctx context.Context, c *invocation) error {
 			key, err := keyArgument(c.args, *recurse)
 			if err != nil {
@@ -136,12 +136,12 @@ reach the servers' Raft logs, their snapshots or your backups.
 			if err != nil {
 				return err
 			}
-			return explainHistoryRead(kvHistory(ctx, newTimeline(c), key, *recurse, o, *asJSON))
+			return explainHistoryRead(kvHistory(ctx, newTimeline(c), key, *recurse, o))
 		}
 	},
 }
 
-func kvHistory(ctx context.Context, t *timeline, key string, recurse bool, o client.HistoryOptions, asJSON bool) error {
+func kvHistory(ctx context.Context, t *timeline, key string, recurse bool, o client.HistoryOptions) error {
 	read := t.client.History.Key
 	if recurse {
 		read = t.client.History.Tree
@@ -151,18 +151,18 @@ func kvHistory(ctx context.Context, t *timeline, key string, recurse bool, o cli
 	switch {
 	case err != nil:
 		return err
-	case asJSON:
-		return printJSON(t.stdout, h)
+	case t.json:
+		return t.stdout.json(h)
 	case !h.Recording:
 		return errNotRecording
 	case !h.Tracked && len(h.Versions) == 0:
 		return fmt.Errorf("%q is not tracked, so it has no history. To record future changes, run: %s", cmp.Or(key, "/"), commandLine(t.flags, "kv track", key))
 	}
-	t.addKeyVersions(ctx, h.Versions, meta.Index, o.QueryOptions)
+	t.addKeyVersions(ctx, h.Versions, meta.Index)
 	t.print()
 	t.printCoverage("key changes", len(h.Versions), h.HistoryCoverage, o)
 	if len(h.Versions) == 0 && !recurse && strings.HasSuffix(key, "/") {
-		fmt.Fprintln(t.stderr, "To include the keys in this folder, add -recurse.")
+		t.stderr.println("To include the keys in this folder, add -recurse.")
 	}
 	return nil
 }
@@ -188,8 +188,8 @@ func kvPurge(ctx context.Context, c *invocation, key string, recurse bool) error
 	if err := purge(ctx, key); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.stdout, "Success! Purged the history of %s: %s\n", what, key)
-	fmt.Fprint(c.stderr, `Current values are unchanged, and the next write records them again: if a key still holds
+	c.stdout.printf("Success! Purged the history of %s: %s\n", what, key)
+	c.stderr.printf(`Current values are unchanged, and the next write records them again: if a key still holds
 a secret, overwrite or delete it and purge again. Old values remain in the servers' Raft
 logs and snapshots until those are replaced, and in every earlier backup. A value that a
 check printed stays in the health history until it expires. If one was a secret, rotate it.
@@ -199,8 +199,10 @@ check printed stays in the health history until it expires. If one was a secret,
 
 var kvRevertCommand = command{
 	name:     "kv revert",
-	usage:    "[options] -to=INDEX KEY_OR_PREFIX",
+	usage:    "[options] -to=INDEX",
+	args:     "KEY_OR_PREFIX",
 	synopsis: "restore a tracked key or prefix to an earlier state",
+	json:     true,
 	about: `
 Restores the value and flags that a tracked key had at an index, or deletes
 the key if it did not exist then. 'kv history' shows the indexes. A revert is
@@ -223,7 +225,6 @@ while the command runs.`,
 		fs.BoolVar(&o.Recurse, "recurse", false, "revert all keys that start with the prefix")
 		fs.BoolVar(&o.DryRun, "dry-run", false, "show what would change, and change nothing")
 		fs.Uint64Var(&o.CAS, "unchanged-since", 0, "fail if one of the keys changed after this `index`")
-		asJSON := formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
 			key, err := keyArgument(c.args, false)
 			switch {
@@ -235,25 +236,19 @@ while the command runs.`,
 				return usageError("-unchanged-since requires an index greater than 0")
 			}
 			r, err := c.client.History.Revert(ctx, key, o)
-			switch {
-			case err != nil:
-				return explainOldAgent(err)
-			case len(r.Changes) == 0 && !o.Recurse && strings.HasSuffix(key, "/"):
+			if err == nil && len(r.Changes) == 0 && !o.Recurse && strings.HasSuffix(key, "/") {
 				return fmt.Errorf("nothing was reverted: to include the keys in the folder %q, add -recurse", key)
-			case *asJSON:
-				return printJSON(c.stdout, r)
 			}
-			printRevert(c, key, o, r)
-			return nil
+			return c.show(r, explainOldAgent(err), func() { printRevert(c, key, o, r) })
 		}
 	},
 }
 
 func printRevert(c *invocation, key string, o client.RevertOptions, r client.Revert) {
 	for _, change := range r.Changes {
-		fmt.Fprintln(c.stdout, change.Action, escapeControls(change.Key))
+		c.stdout.println(change.Action, change.Key)
 		for _, line := range diffContent(change.From, change.To) {
-			fmt.Fprintln(c.stdout, detailIndent+escapeControls(line))
+			c.stdout.println(detailIndent + line)
 		}
 	}
 	keys := "1 key"
@@ -262,13 +257,13 @@ func printRevert(c *invocation, key string, o client.RevertOptions, r client.Rev
 	}
 	switch {
 	case len(r.Changes) == 0:
-		fmt.Fprintf(c.stdout, "Nothing to revert: %s is the same as at index %d\n", c.args[0], o.To)
+		c.stdout.printf("Nothing to revert: %s is the same as at index %d\n", c.args[0], o.To)
 	case o.DryRun:
 		o.CAS = r.Index
-		fmt.Fprintf(c.stdout, "Dry run: %s would change. To apply exactly this, run:\n%s%s\n", keys, detailIndent, revertCommandLine(c.flags, key, o))
+		c.stdout.printf("Dry run: %s would change. To apply exactly this, run:\n%s%s\n", keys, detailIndent, revertCommandLine(c.flags, key, o))
 	default:
 		undo := revertCommandLine(c.flags, key, client.RevertOptions{To: r.Index - 1, Recurse: o.Recurse, CAS: r.Index})
-		fmt.Fprintf(c.stdout, "Success! Reverted %s to index %d\nundo: %s\n", keys, o.To, undo)
+		c.stdout.printf("Success! Reverted %s to index %d\nundo: %s\n", keys, o.To, undo)
 	}
 }
 

@@ -21,7 +21,7 @@ func TestManualLockPreservesFlags(t *testing.T) {
 	praetor := func(command string, args ...string) string {
 		var stdout, stderr bytes.Buffer
 		line := append(strings.Fields(command), "-http-addr="+srv.URL)
-		if run(t.Context(), append(line, args...), streams{strings.NewReader(""), &stdout, &stderr}) != 0 {
+		if run(t.Context(), append(line, args...), newStreams(strings.NewReader(""), &stdout, &stderr)) != 0 {
 			t.Fatalf("%s %q: %s", command, args, stderr.String())
 		}
 		return strings.TrimSpace(stdout.String())
@@ -45,7 +45,7 @@ func TestFailedImportReportsProgress(t *testing.T) {
 	large := base64.StdEncoding.EncodeToString(make([]byte, kv.DefaultMaxValue+1))
 	in := fmt.Sprintf(`[{"key": "i1", "value": ""}, {"key": "i2", "value": %q}, {"key": "i3", "value": ""}]`, large)
 	var stdout, stderr bytes.Buffer
-	code := run(t.Context(), []string{"kv", "import", "-http-addr=" + srv.URL, "-"}, streams{strings.NewReader(in), &stdout, &stderr})
+	code := run(t.Context(), []string{"kv", "import", "-http-addr=" + srv.URL, "-"}, newStreams(strings.NewReader(in), &stdout, &stderr))
 	want := "Error! key i2: Request body is too large: the limit is 524288 bytes; 1 of 3 completed\n"
 	if code != 1 || stdout.String() != "Imported: i1\n" || stderr.String() != want {
 		t.Errorf("exit %d, %q\n%s\nwant\n%s", code, stdout.String(), stderr.String(), want)

@@ -11,7 +11,6 @@ import (
 
 var leaveCommand = command{
 	name:     "leave",
-	usage:    "[options]",
 	synopsis: "gracefully leave the cluster and stop",
 	scope:    ownAgent,
 	about: `
@@ -38,28 +37,18 @@ rejoin, run 'praetor join -wan' on one of them.
 	options: func(fs *flag.FlagSet) action {
 		wan := fs.Bool("wan", false, "remove this datacenter from the WAN pool and keep the agent running\n(the request goes to a server)")
 		return func(ctx context.Context, c *invocation) error {
-			if err := noArguments(c); err != nil {
-				return err
-			}
 			if *wan {
-				if err := c.client.Agent.LeaveWAN(ctx); err != nil {
-					return err
-				}
-				fmt.Fprintln(c.stdout, "This datacenter left the WAN pool. To rejoin: praetor join -wan ADDRESS")
-				return nil
+				err := c.client.Agent.LeaveWAN(ctx)
+				return c.confirm(err, "This datacenter left the WAN pool. To rejoin: praetor join -wan ADDRESS\n")
 			}
-			if err := c.client.Agent.Leave(ctx); err != nil {
-				return err
-			}
-			fmt.Fprintln(c.stdout, "Graceful leave complete")
-			return nil
+			return c.confirm(c.client.Agent.Leave(ctx), "Graceful leave complete\n")
 		}
 	},
 }
 
 var forceLeaveCommand = command{
 	name:     "force-leave",
-	usage:    "[options] [NODE]",
+	args:     "[NODE]",
 	synopsis: "mark a failed member as left",
 	scope:    scopeByFlags,
 	about: `
@@ -124,7 +113,7 @@ func forceLeave(ctx context.Context, c *invocation, o forceLeaveOptions) error {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(c.stdout, "Forced %s to leave\n", n)
+		c.stdout.printf("Forced %s to leave\n", n)
 	}
 	return nil
 }

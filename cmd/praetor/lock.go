@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -17,7 +18,7 @@ import (
 
 var lockCommand = command{
 	name:     "lock",
-	usage:    "[options] PREFIX COMMAND [ARGUMENT ...]",
+	args:     "PREFIX COMMAND [ARGUMENT ...]",
 	synopsis: "run a command while holding a lock",
 	about: `
 Acquires a lock, runs the command, and releases the lock when the command
@@ -111,7 +112,7 @@ func lock(ctx context.Context, c *invocation, o lockOptions) error {
 		return fmt.Errorf("Lock cleanup failed: %w", err)
 	}
 	if errors.As(err, new(*childError)) {
-		fmt.Fprintf(c.stderr, "%v\n", err)
+		c.stderr.printf("%v\n", err)
 		err = nil
 		if o.childExitCode {
 			err = errNegativeResult
@@ -147,14 +148,14 @@ func acquireLock(ctx context.Context, c *invocation, prefix string, o lockOption
 	options := client.LockOptions{Name: o.name, Failed: func(err error) {
 		if text := err.Error(); text != lastError { // do not repeat the same error
 			lastError = text
-			fmt.Fprintf(c.stderr, "Lock not acquired yet, retrying: %v\n", err)
+			c.stderr.printf("Lock not acquired yet, retrying: %v\n", err)
 		}
 	}}
 	var reported *[]string
 	options.Waiting = func(sessions []string) {
 		if reported == nil || !slices.Equal(*reported, sessions) {
 			reported = &sessions
-			fmt.Fprintf(c.stderr, "Waiting for %s/.lock, %s\n", prefix, describeHolders(ctx, c, sessions))
+			c.stderr.printf("Waiting for %s/.lock, %s\n", prefix, describeHolders(ctx, c, sessions))
 		}
 	}
 	var l *client.Lock
@@ -205,15 +206,11 @@ func describeHolders(ctx context.Context, c *invocation, sessions []string) stri
 
 func (o lockOptions) logf(c *invocation, format string, args ...any) {
 	if o.verbose {
-		fmt.Fprintf(c.stderr, format+"\n", args...)
+		c.stderr.println(fmt.Sprintf(format, args...))
 	}
 }
 
 // shellCommand returns the arguments that run line in the user's shell.
 func shellCommand(line []string) []string {
-	shell := os.Getenv("SHELL")
-	if shell == "" {
-		shell = "/bin/sh"
-	}
-	return []string{shell, "-c", strings.Join(line, " ")}
+	return []string{cmp.Or(os.Getenv("SHELL"), "/bin/sh"), "-c", strings.Join(line, " ")}
 }

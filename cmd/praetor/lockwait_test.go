@@ -23,7 +23,7 @@ func TestWaitingLockNamesHolders(t *testing.T) {
 		t.Fatal(err)
 	}
 	for prefix, n := range map[string]int{"lock": 1, "semaphore": 2} {
-		inv := &invocation{streams: streams{stderr: io.Discard}, client: c}
+		inv := &invocation{streams: newStreams(nil, nil, io.Discard), client: c}
 		for range n {
 			l, err := acquireLock(t.Context(), inv, prefix, lockOptions{maxHolders: n, name: "mailer"})
 			if err != nil {
@@ -33,7 +33,7 @@ func TestWaitingLockNamesHolders(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		stderr := cancelOnText{new(strings.Builder), "\n", cancel}
-		inv.stderr = stderr
+		inv.stderr.raw = stderr
 		_, err := acquireLock(ctx, inv, prefix, lockOptions{maxHolders: n})
 		cancel()
 		if got := stderr.String(); err == nil || !strings.HasPrefix(got, "Waiting for "+prefix+"/.lock, held by ") || strings.Count(got, `("mailer" on node n1)`) != n {

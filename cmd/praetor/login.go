@@ -14,7 +14,6 @@ import (
 
 var loginCommand = command{
 	name:     "login",
-	usage:    "[options]",
 	synopsis: "exchange a JWT for a token",
 	about: `
 Presents a bearer token, such as a JWT, to an auth method, and writes the
@@ -22,7 +21,7 @@ secret of the resulting ACL token to a file that only its owner can read.
 
     $ praetor login -method=ci -bearer-token-file=jwt -token-sink-file=token
     $ praetor kv get -token-file=token app/config`,
-	options: onlyOptions(func(fs *flag.FlagSet) action {
+	options: func(fs *flag.FlagSet) action {
 		var o loginOptions
 		fs.StringVar(&o.method, "method", "", "`name` of the auth method")
 		fs.StringVar(&o.bearerFile, "bearer-token-file", "", "`file` containing the bearer token")
@@ -30,7 +29,7 @@ secret of the resulting ACL token to a file that only its owner can read.
 		fs.Var(&o.meta, "meta", "`KEY=VALUE` to add to the token's description; may be repeated")
 		fs.String("type", "", "")
 		return o.login
-	}),
+	},
 }
 
 type loginOptions struct {
@@ -73,19 +72,16 @@ func (o *loginOptions) login(ctx context.Context, c *invocation) error {
 
 var logoutCommand = command{
 	name:     "logout",
-	usage:    "[options]",
 	synopsis: "delete a token created by login",
 	about: `
 Deletes the token that this command authenticates with. The token must have
 been created by 'praetor login'.
 
     $ praetor logout -token-file=token`,
-	options: onlyOptions(func(*flag.FlagSet) action {
-		return func(ctx context.Context, c *invocation) error {
-			if c.tokenOrigin == "" { // otherwise the agent would use its default token
-				return usageError("-token or -token-file is required")
-			}
-			return c.client.ACL.Logout(ctx)
+	action: func(ctx context.Context, c *invocation) error {
+		if c.tokenOrigin == "" { // otherwise the agent would use its default token
+			return usageError("-token or -token-file is required")
 		}
-	}),
+		return c.client.ACL.Logout(ctx)
+	},
 }

@@ -74,7 +74,11 @@ var groupSynopses = map[string]string{
 // streams are the standard streams of a command.
 type streams struct {
 	stdin          io.Reader
-	stdout, stderr io.Writer
+	stdout, stderr output
+}
+
+func newStreams(stdin io.Reader, stdout, stderr io.Writer) streams {
+	return streams{stdin, output{stdout}, output{stderr}}
 }
 
 // Exit codes, which match Consul's.
@@ -86,19 +90,19 @@ const (
 )
 
 func main() {
-	os.Exit(run(context.Background(), os.Args[1:], streams{os.Stdin, os.Stdout, os.Stderr}))
+	os.Exit(run(context.Background(), os.Args[1:], newStreams(os.Stdin, os.Stdout, os.Stderr)))
 }
 
 // run runs the command named by args and returns the exit code.
 func run(ctx context.Context, args []string, s streams) int {
 	switch {
 	case len(args) == 0:
-		fmt.Fprint(s.stderr, overview())
+		printOverview(s.stderr)
 		return exitUnknown
 	case isHelp(args[0]) && len(args) > 1: // praetor help kv get
 		args = append(slices.Clone(args[1:]), "-h")
 	case isHelp(args[0]):
-		fmt.Fprint(s.stdout, overview())
+		printOverview(s.stdout)
 		return exitOK
 	case args[0] == "-v" || args[0] == "-version" || args[0] == "--version":
 		args = []string{"version"}
@@ -107,7 +111,7 @@ func run(ctx context.Context, args []string, s streams) int {
 		return cmd.run(ctx, rest, s)
 	}
 	if name, reason := findUnsupported(args); name != "" {
-		fmt.Fprintf(s.stderr, "praetor has no command %q: %s.\n", name, reason)
+		s.stderr.printf("praetor has no command %q: %s.\n", name, reason)
 		return exitUnknown
 	}
 	// A group name has one or two words. Try the longer name first.
@@ -117,7 +121,7 @@ func run(ctx context.Context, args []string, s streams) int {
 			return runGroup(group, args[words:], about, s)
 		}
 	}
-	fmt.Fprintf(s.stderr, "praetor has no command %q.%s\nRun 'praetor help' for a list of commands.\n",
+	s.stderr.printf("praetor has no command %q.%s\nRun 'praetor help' for a list of commands.\n",
 		args[0], didYouMean(args[0], topLevelNames()))
 	return exitUnknown
 }
@@ -137,24 +141,23 @@ func findCommand(args []string) (cmd command, rest []string, ok bool) {
 // runGroup handles a group name that is not followed by a valid subcommand. It prints
 // the group's help or an error, and returns the exit code.
 func runGroup(group string, args []string, about string, s streams) int {
-	list := fmt.Sprintf("Usage: praetor %s COMMAND [options]\n\n  %s\n\nCommands:\n%s\nRun 'praetor %s COMMAND -h' for details and an example.\n",
-		group, about, listCommands(group), group)
+	out, code := s.stderr, exitFailed
+	members := slices.DeleteFunc(commands(), func(c command) bool { return !strings.HasPrefix(c.name, group+" ") })
 	switch {
 	case len(args) == 0:
-		fmt.Fprint(s.stderr, list)
-		return exitFailed
 	case isHelp(args[0]):
-		fmt.Fprint(s.stdout, list)
-		return exitOK
+		out, code = s.stdout, exitOK
+	default:
+		names := mapToStrings(members, func(c command) string { return c.name[len(group)+1:] })
+		out.printf("praetor %s has no command %q.%s\n\n", group, args[0], didYouMean(args[0], names))
+		code = exitUnknown
 	}
-	var names []string
-	for _, c := range commands() {
-		if sub, ok := strings.CutPrefix(c.name, group+" "); ok {
-			names = append(names, sub)
-		}
+	out.printf("Usage: praetor %s COMMAND [options]\n\n  %s\n\nCommands:\n", group, about)
+	for _, c := range members {
+		out.printf("  %-29s  %s\n", c.name, c.synopsis)
 	}
-	fmt.Fprintf(s.stderr, "praetor %s has no command %q.%s\n\n%s", group, args[0], didYouMean(args[0], names), list)
-	return exitUnknown
+	out.printf("\nRun 'praetor %s COMMAND -h' for details and an example.\n", group)
+	return code
 }
 
 func isHelp(arg string) bool {
@@ -175,35 +178,22 @@ var helpTopics = []struct {
 	{"Other", []string{"completion", "version"}},
 }
 
-// overview returns the text of 'praetor help'.
-func overview() string {
-	var b strings.Builder
-	b.WriteString("Usage: praetor COMMAND [options]\n\n" +
+// printOverview prints the text of 'praetor help'.
+func printOverview(out output) {
+	out.printf("Usage: praetor COMMAND [options]\n\n" +
 		"  Service discovery, health checks and a key/value store for a cluster.\n" +
 		"  Start with 'praetor agent -dev', which runs a single agent in memory.\n")
 	for _, topic := range helpTopics {
-		fmt.Fprintf(&b, "\n%s:\n", topic.title)
+		out.printf("\n%s:\n", topic.title)
 		for _, name := range topic.names {
 			if cmd, _, ok := findCommand([]string{name}); ok {
-				fmt.Fprintf(&b, "  %-13s  %s\n", name, cmd.synopsis)
+				out.printf("  %-13s  %s\n", name, cmd.synopsis)
 			} else {
-				fmt.Fprintf(&b, "  %-13s  %s\n", name+" ...", groupSynopses[name])
+				out.printf("  %-13s  %s\n", name+" ...", groupSynopses[name])
 			}
 		}
 	}
-	b.WriteString("\nRun 'praetor COMMAND -h' for subcommands, options and examples.\n")
-	return b.String()
-}
-
-// listCommands returns the commands in a group with their one-line descriptions.
-func listCommands(group string) string {
-	var b strings.Builder
-	for _, c := range commands() {
-		if strings.HasPrefix(c.name, group+" ") {
-			fmt.Fprintf(&b, "  %-29s  %s\n", c.name, c.synopsis)
-		}
-	}
-	return b.String()
+	out.printf("\nRun 'praetor COMMAND -h' for subcommands, options and examples.\n")
 }
 
 // topLevelNames returns the distinct first words of all commands.

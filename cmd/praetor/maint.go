@@ -1,10 +1,8 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"flag"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -12,9 +10,9 @@ import (
 
 var maintCommand = command{
 	name:     "maint",
-	usage:    "[options]",
 	synopsis: "control node or service maintenance mode",
 	scope:    ownAgent,
+	json:     true,
 	about: `
 Enables or disables maintenance mode for the agent's node or, with -service,
 for one of its services. A node or service in maintenance is critical, so DNS
@@ -34,9 +32,8 @@ Without -enable or -disable, lists everything that is in maintenance.
 		disable := fs.Bool("disable", false, "disable maintenance mode")
 		reason := fs.String("reason", "", "`text` describing the reason; requires -enable")
 		service := fs.String("service", "", "`ID` of a service (default: the whole node)")
-		asJSON := formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
-			if err := cmp.Or(noArguments(c), rejectEmptyFlags(fs, "service")); err != nil {
+			if err := rejectEmptyFlags(fs, "service"); err != nil {
 				return err
 			}
 			switch {
@@ -47,20 +44,16 @@ Without -enable or -disable, lists everything that is in maintenance.
 			case !*enable && !*disable && *service != "":
 				return usageError("-service requires -enable or -disable")
 			case !*enable && !*disable:
-				return listMaintenance(ctx, c, *asJSON)
-			case *asJSON:
+				return listMaintenance(ctx, c)
+			case c.json:
 				return usageError("cannot use -format=json with -enable or -disable")
 			}
-			if err := c.client.Agent.Maintenance(ctx, *service, *enable, *reason); err != nil {
-				return err
-			}
+			err := c.client.Agent.Maintenance(ctx, *service, *enable, *reason)
 			status := map[bool]string{true: "enabled", false: "disabled"}[*enable]
 			if *service != "" {
-				fmt.Fprintf(c.stdout, "Service maintenance is now %s for %q\n", status, *service)
-			} else {
-				fmt.Fprintf(c.stdout, "Node maintenance is now %s\n", status)
+				return c.confirm(err, "Service maintenance is now %s for %q\n", status, *service)
 			}
-			return nil
+			return c.confirm(err, "Node maintenance is now %s\n", status)
 		}
 	},
 }
@@ -78,11 +71,8 @@ type maintenanceEntry struct {
 	Reason    string
 }
 
-func listMaintenance(ctx context.Context, c *invocation, asJSON bool) error {
+func listMaintenance(ctx context.Context, c *invocation) error {
 	checks, err := c.client.Agent.Checks(ctx)
-	if err != nil {
-		return err
-	}
 	var list []maintenanceEntry
 	for _, id := range slices.Sorted(maps.Keys(checks)) {
 		if service, ok := strings.CutPrefix(id, serviceMaintenancePrefix); ok {
@@ -91,15 +81,13 @@ func listMaintenance(ctx context.Context, c *invocation, asJSON bool) error {
 			list = append(list, maintenanceEntry{checks[id].Node, "", checks[id].Notes})
 		}
 	}
-	if asJSON {
-		return printJSON(c.stdout, list)
-	}
-	for _, e := range list {
-		if e.ServiceID == "" {
-			fmt.Fprintf(c.stdout, "Node:\n  Name:   %s\n  Reason: %s\n\n", e.Node, e.Reason)
-		} else {
-			fmt.Fprintf(c.stdout, "Service:\n  ID:     %s\n  Reason: %s\n\n", e.ServiceID, e.Reason)
+	return c.show(list, err, func() {
+		for _, e := range list {
+			if e.ServiceID == "" {
+				c.stdout.printf("Node:\n  Name:   %s\n  Reason: %s\n\n", e.Node, quote(e.Reason))
+			} else {
+				c.stdout.printf("Service:\n  ID:     %s\n  Reason: %s\n\n", e.ServiceID, quote(e.Reason))
+			}
 		}
-	}
-	return nil
+	})
 }

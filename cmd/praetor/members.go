@@ -18,9 +18,9 @@ import (
 
 var membersCommand = command{
 	name:     "members",
-	usage:    "[options]",
 	synopsis: "list the members of the cluster",
 	scope:    scopeByFlags,
+	json:     true,
 	about: `
 Lists the agents that the local agent knows about through gossip, with their
 status: alive, left (departed gracefully) or failed (stopped responding).
@@ -41,18 +41,15 @@ Exits with status 2 if no member matches.`,
 		fs.StringVar(&o.status, "status", ".*", "list only members whose status matches this `regexp`,\nsuch as 'failed|left'")
 		fs.BoolVar(&o.wan, "wan", false, "list the servers in the WAN pool (the request goes to a server)")
 		fs.StringVar(&o.segment, "segment", "", "")
-		asJSON := formatFlag(fs)
 		check := fs.Bool("check", false, "with -wan, test gossip and RPC connectivity from the agent's server\nto every server in the WAN pool")
 		return func(ctx context.Context, c *invocation) error {
-			switch err := noArguments(c); {
-			case err != nil:
-				return err
+			switch {
 			case !slices.Contains([]string{"", "_all", "<default>"}, o.segment): // Consul's names for the only segment
 				return usageError("cannot use -segment because network segments are not supported")
 			case *check:
-				return checkWANServers(ctx, c, *asJSON)
+				return checkWANServers(ctx, c)
 			}
-			return members(ctx, c, o, *asJSON)
+			return members(ctx, c, o)
 		}
 	},
 }
@@ -68,7 +65,7 @@ type listedMember struct {
 	Status, Type string
 }
 
-func members(ctx context.Context, c *invocation, o membersOptions, asJSON bool) error {
+func members(ctx context.Context, c *invocation, o membersOptions) error {
 	if err := c.checkDatacenter(ctx, map[bool]scope{false: ownAgent, true: allDatacenters}[o.wan]); err != nil {
 		return err
 	}
@@ -94,7 +91,7 @@ func members(ctx context.Context, c *invocation, o membersOptions, asJSON bool) 
 	if o.detailed {
 		header = []string{"Node", "Address", "Status", "Tags"}
 	}
-	err = printList(c.stdout, asJSON, listed, header, func(m listedMember) []string {
+	err = showTable(c, listed, nil, header, func(m listedMember) []string {
 		row := []string{m.Name, net.JoinHostPort(m.Addr, strconv.Itoa(int(m.Port))), m.Status}
 		if o.detailed {
 			return append(row, formatPairs(m.Tags, ","))
@@ -122,7 +119,7 @@ func memberType(m api.Member) string {
 
 var joinCommand = command{
 	name:     "join",
-	usage:    "[options] ADDRESS ...",
+	args:     "ADDRESS ...",
 	synopsis: "make the agent join a cluster",
 	scope:    ownAgent,
 	about: `
@@ -174,17 +171,18 @@ func join(ctx context.Context, c *invocation, wan bool) error {
 		case err == nil:
 			joined++
 		case errors.As(err, &apiErr):
-			failures = append(failures, fmt.Sprintf("joining %s: %s%s", addr, apiErr.Message, portHint(addr, wan)))
+			failure := fmt.Sprintf("joining %s: %s%s", addr, apiErr.Message, portHint(addr, wan))
+			failures = append(failures, string(quote(failure)))
 		default:
 			return err // the local agent is unreachable, so the other addresses would fail too
 		}
 	}
 	if joined == 0 {
-		return errors.New(strings.Join(failures, "\n"))
+		return multilineError{errors.New(strings.Join(failures, "\n"))}
 	}
 	for _, f := range failures {
-		fmt.Fprintf(c.stderr, "Error %s\n", f)
+		c.stderr.println("Error", escaped(f))
 	}
-	fmt.Fprintf(c.stdout, "Successfully joined cluster by contacting %d nodes.\n", joined)
+	c.stdout.printf("Successfully joined cluster by contacting %d nodes.\n", joined)
 	return nil
 }

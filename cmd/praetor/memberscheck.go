@@ -11,18 +11,15 @@ import (
 
 // checkWANServers prints which WAN servers are reachable from the server that handles
 // the request. If any are not, it returns an error that lists the ports to open.
-func checkWANServers(ctx context.Context, c *invocation, asJSON bool) error {
+func checkWANServers(ctx context.Context, c *invocation) error {
 	if err := c.rejectFlags("with -check, which tests every server", "filter", "status"); err != nil {
 		return err
 	}
 	c.warnIgnored("with -check", "detailed")
 	servers, err := c.client.Operator.WAN(ctx)
-	if err != nil {
-		return err
-	}
 	slices.SortFunc(servers, func(a, b api.ServerReach) int { return strings.Compare(a.Node, b.Node) })
 	header := []string{"Node", "Status", "Gossip (UDP)", "Gossip (TCP)", "Requests (TCP)"}
-	err = printList(c.stdout, asJSON, servers, header, func(s api.ServerReach) []string {
+	err = showTable(c, servers, err, header, func(s api.ServerReach) []string {
 		row := []string{s.Node, s.Status}
 		for _, p := range s.Paths {
 			if p.Error == "" {
@@ -47,7 +44,7 @@ func checkWANServers(ctx context.Context, c *invocation, asJSON bool) error {
 	case len(advice) == 0:
 		return err
 	}
-	return fmt.Errorf(unreachableFormat, strings.Join(advice, "\n  "))
+	return multilineError{fmt.Errorf(unreachableFormat, strings.Join(mapToStrings(advice, escape), "\n  "))}
 }
 
 const unreachableFormat = `some servers are unreachable:

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"flag"
@@ -10,7 +11,6 @@ import (
 
 var monitorCommand = command{
 	name:     "monitor",
-	usage:    "[options]",
 	synopsis: "stream the agent's log",
 	scope:    ownAgent,
 	about: `
@@ -22,12 +22,13 @@ may be more verbose than the agent's own log level.
 		level := fs.String("log-level", "info", "minimum `level` to show:\ntrace, debug, info, warn or error")
 		json := fs.Bool("log-json", false, "show each line as JSON")
 		return func(ctx context.Context, c *invocation) error {
-			if err := noArguments(c); err != nil {
-				return err
-			}
 			ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 			defer stop()
-			err := c.client.Agent.Monitor(ctx, *level, *json, c.stdout)
+			w := c.stdout.raw
+			if !*json {
+				w = &lineWriter{out: c.stdout}
+			}
+			err := c.client.Agent.Monitor(ctx, *level, *json, w)
 			switch {
 			case ctx.Err() != nil:
 				return nil // interrupted by the user
@@ -37,4 +38,18 @@ may be more verbose than the agent's own log level.
 			return err
 		}
 	},
+}
+
+// lineWriter prints the complete lines that are written to it.
+type lineWriter struct {
+	out     output
+	pending []byte
+}
+
+func (w *lineWriter) Write(b []byte) (int, error) {
+	w.pending = append(w.pending, b...)
+	end := bytes.LastIndexByte(w.pending, '\n') + 1
+	w.out.printf("%s", escapeLines("", string(w.pending[:end])))
+	w.pending = w.pending[end:]
+	return len(b), nil
 }

@@ -18,8 +18,9 @@ import (
 
 var autopilotGetCommand = command{
 	name:     "operator autopilot get-config",
-	usage:    "[options]",
 	synopsis: "show the autopilot configuration",
+	json:     true,
+	stale:    true,
 	about: `
 Shows the autopilot configuration, which controls when the leader promotes
 new servers to voters and removes failed ones. For the meaning of each
@@ -31,30 +32,17 @@ setting, see 'praetor operator autopilot set-config -h'.
     MaxTrailingLogs = 250
     MinQuorum = 0
     ServerStabilizationTime = 10s`,
-	options: func(fs *flag.FlagSet) action {
-		staleFlag(fs)
-		asJSON := formatFlag(fs)
-		return func(ctx context.Context, c *invocation) error {
-			if err := noArguments(c); err != nil {
-				return err
-			}
-			cfg, err := c.client.Operator.Autopilot(ctx)
-			if err != nil {
-				return err
-			}
-			if *asJSON {
-				return printJSON(c.stdout, cfg)
-			}
-			fmt.Fprintf(c.stdout, "CleanupDeadServers = %v\nLastContactThreshold = %v\nMaxTrailingLogs = %d\nMinQuorum = %d\nServerStabilizationTime = %v\n",
+	action: func(ctx context.Context, c *invocation) error {
+		cfg, err := c.client.Operator.Autopilot(ctx)
+		return c.show(cfg, err, func() {
+			c.stdout.printf("CleanupDeadServers = %v\nLastContactThreshold = %v\nMaxTrailingLogs = %d\nMinQuorum = %d\nServerStabilizationTime = %v\n",
 				cfg.CleanupDeadServers, cfg.LastContactThreshold, cfg.MaxTrailingLogs, cfg.MinQuorum, cfg.ServerStabilizationTime)
-			return nil
-		}
+		})
 	},
 }
 
 var autopilotSetCommand = command{
 	name:     "operator autopilot set-config",
-	usage:    "[options]",
 	synopsis: "change the autopilot configuration",
 	about: `
 Changes the cluster's autopilot configuration. Settings that you do not
@@ -104,9 +92,6 @@ func parsePositive(s string) (uint64, error) {
 }
 
 func autopilotSet(ctx context.Context, c *invocation, changes []func(*api.AutopilotConfiguration)) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
 	if len(changes) == 0 {
 		return usageError("specify at least one setting to change")
 	}
@@ -118,20 +103,16 @@ func autopilotSet(ctx context.Context, c *invocation, changes []func(*api.Autopi
 		change(&cfg)
 	}
 	ok, err := c.client.Operator.CASAutopilot(ctx, cfg)
-	switch {
-	case err != nil:
-		return err
-	case !ok:
+	if err == nil && !ok {
 		return fmt.Errorf("the configuration was changed concurrently: review it with 'praetor operator autopilot get-config' and try again")
 	}
-	fmt.Fprintln(c.stdout, "Configuration updated!")
-	return nil
+	return c.confirm(err, "Configuration updated!\n")
 }
 
 var autopilotHealthCommand = command{
 	name:     "operator autopilot health",
-	usage:    "[options]",
 	synopsis: "show the health of the servers",
+	json:     true,
 	about: `
 Shows the leader's view of every server: whether it is healthy and since
 when, the time since its last contact with the leader, and its last log
@@ -148,32 +129,19 @@ losing quorum.
 
 Exits with status 2 if any server is unhealthy. Without a leader, it reports
 which servers are missing and exits with status 1.`,
-	options: func(fs *flag.FlagSet) action {
-		asJSON := formatFlag(fs)
-		return func(ctx context.Context, c *invocation) error { return autopilotHealth(ctx, c, *asJSON) }
-	},
+	action: autopilotHealth,
 }
 
-func autopilotHealth(ctx context.Context, c *invocation, asJSON bool) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
+func autopilotHealth(ctx context.Context, c *invocation) error {
 	h, err := c.client.Operator.Health(ctx)
 	var apiErr *client.Error
 	if errors.As(err, &apiErr) && apiErr.Status == http.StatusInternalServerError {
 		// Only a leader has this report, but any agent can explain why there is none.
 		if s, statusErr := fetchStatus(ctx, c, ""); statusErr == nil && !s.Quorum.OK {
-			return fmt.Errorf("%w\n%s", err, describeQuorum(s.Quorum))
+			return multilineError{fmt.Errorf("%s\n%s", quote(apiErr.Message), describeQuorum(s.Quorum))}
 		}
 	}
-	if err != nil {
-		return err
-	}
-	if asJSON {
-		err = printJSON(c.stdout, h)
-	} else {
-		printHealth(c, h)
-	}
+	err = c.show(h, err, func() { printHealth(c, h) })
 	if err == nil && !h.Healthy {
 		return errNegativeResult
 	}
@@ -181,7 +149,7 @@ func autopilotHealth(ctx context.Context, c *invocation, asJSON bool) error {
 }
 
 func printHealth(c *invocation, h api.OperatorHealth) {
-	fmt.Fprintf(c.stdout, "Healthy: %v\nFailure tolerance: %d\n\n", h.Healthy, h.FailureTolerance)
+	c.stdout.printf("Healthy: %v\nFailure tolerance: %d\n\n", h.Healthy, h.FailureTolerance)
 	rows := [][]string{{"Node", "ID", "Address", "Gossip", "Role", "Healthy", "Contact", "Index", "Since"}}
 	for _, s := range h.Servers {
 		role := "learner"
@@ -197,13 +165,13 @@ func printHealth(c *invocation, h api.OperatorHealth) {
 			s.StableSince.Format(time.RFC3339),
 		})
 	}
-	printTable(c.stdout, rows)
+	c.stdout.table(rows)
 }
 
 var autopilotStateCommand = command{
 	name:     "operator autopilot state",
-	usage:    "[options]",
 	synopsis: "show server health in Consul's format",
+	json:     true,
 	about: `
 Shows the same information as 'operator autopilot health' in the format of
 Consul's command of this name, for scripts that parse it.
@@ -224,37 +192,25 @@ Consul's command of this name, for scripts that parse it.
           ...
 
 The exit status does not reflect the servers' health.`,
-	options: func(fs *flag.FlagSet) action {
-		asJSON := formatFlag(fs)
-		return func(ctx context.Context, c *invocation) error {
-			if err := noArguments(c); err != nil {
-				return err
-			}
-			s, err := c.client.Operator.State(ctx)
-			if err != nil {
-				return err
-			}
-			if *asJSON {
-				return printJSON(c.stdout, s)
-			}
-			printState(c, s)
-			return nil
-		}
+	action: func(ctx context.Context, c *invocation) error {
+		s, err := c.client.Operator.State(ctx)
+		return c.show(s, err, func() { printState(c, s) })
 	},
 }
 
 func printState(c *invocation, s api.AutopilotState) {
-	fmt.Fprintf(c.stdout, `Healthy:                      %v
+	c.stdout.printf(`Healthy:                      %v
 Failure Tolerance:            %d
 Optimistic Failure Tolerance: %d
 Leader:                       %s
 Voters:
    %s
 Servers:
-`, s.Healthy, s.FailureTolerance, s.OptimisticFailureTolerance, s.Leader, strings.Join(s.Voters, "\n   "))
+`, s.Healthy, s.FailureTolerance, s.OptimisticFailureTolerance, s.Leader,
+		escaped(strings.Join(mapToStrings(s.Voters, escape), "\n   ")))
 	for _, id := range slices.Sorted(maps.Keys(s.Servers)) {
 		v := s.Servers[id]
-		fmt.Fprintf(c.stdout, `   %s
+		c.stdout.printf(`   %s
       Name:            %s
       Address:         %s
       Version:         %s

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"flag"
-	"fmt"
 	"strings"
 
 	"praetor/api"
@@ -11,8 +10,8 @@ import (
 
 var datacenterListCommand = command{
 	name:     "operator datacenter list",
-	usage:    "[options]",
 	synopsis: "list which cluster owns each datacenter name",
+	json:     true,
 	about: `
 Lists the cluster that owns each datacenter name, and any running clusters
 that claim the name and are waiting to be accepted.
@@ -24,38 +23,29 @@ that claim the name and are waiting to be accepted.
     dc2         c59e2ab0146f7d38  0      waiting   n5.dc2
 
 The status is "removed" if all servers have left. The name stays reserved.`,
-	options: func(fs *flag.FlagSet) action {
-		asJSON := formatFlag(fs)
-		return func(ctx context.Context, c *invocation) error {
-			if err := noArguments(c); err != nil {
-				return err
+	action: func(ctx context.Context, c *invocation) error {
+		all, err := c.client.Operator.Datacenters(ctx)
+		var claims []datacenterClaim
+		for _, dc := range all {
+			add := func(cluster api.DatacenterCluster, status string) {
+				claims = append(claims, datacenterClaim{dc.Name, cluster.Cluster, cluster.Epoch, status, append([]string{}, cluster.Servers...)})
 			}
-			all, err := c.client.Operator.Datacenters(ctx)
-			if err != nil {
-				return err
+			switch {
+			case dc.Cluster == "":
+				add(dc.DatacenterCluster, "unbound")
+			case len(dc.Servers) == 0:
+				add(dc.DatacenterCluster, "removed")
+			default:
+				add(dc.DatacenterCluster, "accepted")
 			}
-			var claims []datacenterClaim
-			for _, dc := range all {
-				add := func(cluster api.DatacenterCluster, status string) {
-					claims = append(claims, datacenterClaim{dc.Name, cluster.Cluster, cluster.Epoch, status, append([]string{}, cluster.Servers...)})
-				}
-				switch {
-				case dc.Cluster == "":
-					add(dc.DatacenterCluster, "unbound")
-				case len(dc.Servers) == 0:
-					add(dc.DatacenterCluster, "removed")
-				default:
-					add(dc.DatacenterCluster, "accepted")
-				}
-				for _, cluster := range dc.Candidates {
-					add(cluster, "waiting")
-				}
+			for _, cluster := range dc.Candidates {
+				add(cluster, "waiting")
 			}
-			header := []string{"Datacenter", "Cluster", "Epoch", "Status", "Servers"}
-			return printList(c.stdout, *asJSON, claims, header, func(d datacenterClaim) []string {
-				return []string{d.Datacenter, orDash(d.Cluster), d.Epoch, d.Status, orDash(strings.Join(d.Servers, ","))}
-			})
 		}
+		header := []string{"Datacenter", "Cluster", "Epoch", "Status", "Servers"}
+		return showTable(c, claims, err, header, func(d datacenterClaim) []string {
+			return []string{d.Datacenter, orDash(d.Cluster), d.Epoch, d.Status, orDash(strings.Join(d.Servers, ","))}
+		})
 	},
 }
 
@@ -67,7 +57,7 @@ type datacenterClaim struct {
 
 var datacenterAcceptCommand = command{
 	name:     "operator datacenter accept",
-	usage:    "[options] NAME",
+	args:     "NAME",
 	synopsis: "assign a datacenter name to a rebuilt cluster",
 	about: `
 Assigns a datacenter name to the cluster that was built to replace the old
@@ -90,9 +80,9 @@ first, because the other datacenters overwrite their ACL data with its data.`,
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(c.stdout, "Datacenter %q is now cluster %s (%s)\n", c.args[0], r.Cluster, strings.Join(r.Servers, ", "))
+			c.stdout.printf("Datacenter %q is now cluster %s (%s)\n", c.args[0], r.Cluster, strings.Join(r.Servers, ", "))
 			if len(r.Unreached) > 0 {
-				fmt.Fprintf(c.stderr, "Not reached: %s. These servers will catch up once they are reachable and run this release.\n", strings.Join(r.Unreached, ", "))
+				c.stderr.printf("Not reached: %s. These servers will catch up once they are reachable and run this release.\n", strings.Join(r.Unreached, ", "))
 			}
 			return nil
 		}

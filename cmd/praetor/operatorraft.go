@@ -1,10 +1,8 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"flag"
-	"fmt"
 	"strconv"
 
 	"praetor/api"
@@ -12,8 +10,8 @@ import (
 
 var raftListPeersCommand = command{
 	name:     "operator raft list-peers",
-	usage:    "[options]",
 	synopsis: "list the servers in the Raft configuration",
+	json:     true,
 	about: `
 Lists the servers in the Raft configuration, showing which one is the leader
 and which are voters. A non-voter is still catching up.
@@ -28,21 +26,14 @@ This fails if there is no leader. With -stale, the server that receives the
 request reports its own view instead.`,
 	options: func(fs *flag.FlagSet) action {
 		stale := fs.Bool("stale", false, "allow any server to respond, even if there is no leader")
-		asJSON := formatFlag(fs)
-		return func(ctx context.Context, c *invocation) error { return raftListPeers(ctx, c, *stale, *asJSON) }
+		return func(ctx context.Context, c *invocation) error { return raftListPeers(ctx, c, *stale) }
 	},
 }
 
-func raftListPeers(ctx context.Context, c *invocation, stale, asJSON bool) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
+func raftListPeers(ctx context.Context, c *invocation, stale bool) error {
 	cfg, err := c.client.Operator.RaftConfiguration(ctx, stale)
-	if err != nil {
-		return err
-	}
 	header := []string{"Node", "ID", "Address", "State", "Voter", "RaftProtocol"}
-	return printList(c.stdout, asJSON, cfg.Servers, header, func(s api.RaftServer) []string {
+	return showTable(c, cfg.Servers, err, header, func(s api.RaftServer) []string {
 		state := "follower"
 		if s.Leader {
 			state = "leader"
@@ -75,26 +66,16 @@ removed.`,
 }
 
 func raftRemovePeer(ctx context.Context, c *invocation, id, address string) error {
-	if err := noArguments(c); err != nil {
-		return err
-	}
 	switch {
 	case id == "" && address == "":
 		return usageError("-id or -address is required")
 	case id != "" && address != "":
 		return usageError("cannot specify both -id and -address")
 	case id != "":
-		if err := c.client.Operator.RemovePeer(ctx, id); err != nil {
-			return err
-		}
-		fmt.Fprintf(c.stdout, "Removed peer with id %q\n", id)
-		return nil
+		return c.confirm(c.client.Operator.RemovePeer(ctx, id), "Removed peer with id %q\n", id)
 	}
-	if err := c.client.Operator.RemovePeerAt(ctx, address); err != nil {
-		return err
-	}
-	fmt.Fprintf(c.stdout, "Removed peer with address %q\n", address)
-	return nil
+	err := c.client.Operator.RemovePeerAt(ctx, address)
+	return c.confirm(err, "Removed peer with address %q\n", address)
 }
 
 var raftTransferLeaderCommand = command{
@@ -113,22 +94,10 @@ A leader that shuts down gracefully does this automatically.`,
 	options: func(fs *flag.FlagSet) action {
 		id := fs.String("id", "", "`ID` of the server that should become the leader")
 		return func(ctx context.Context, c *invocation) error {
-			if err := cmp.Or(noArguments(c), rejectEmptyFlags(fs, "id")); err != nil {
+			if err := rejectEmptyFlags(fs, "id"); err != nil {
 				return err
 			}
-			if err := c.client.Operator.TransferLeader(ctx, *id); err != nil {
-				return err
-			}
-			fmt.Fprintln(c.stdout, "Success")
-			return nil
+			return c.confirm(c.client.Operator.TransferLeader(ctx, *id), "Success\n")
 		}
 	},
-}
-
-// noArguments returns a usage error if there are any positional arguments.
-func noArguments(c *invocation) error {
-	if len(c.args) > 0 {
-		return usageError(fmt.Sprintf("expected no arguments, got %q", c.args[0]))
-	}
-	return nil
 }

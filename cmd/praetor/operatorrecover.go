@@ -43,9 +43,7 @@ server. -show and -save change nothing and work on a read-only disk.`,
 		save := fs.String("save", "", "only save the server's data to this `file`, for 'snapshot restore'")
 		yes := fs.Bool("yes", false, "do not ask for confirmation")
 		return func(_ context.Context, c *invocation) error {
-			switch err := noArguments(c); {
-			case err != nil:
-				return err
+			switch {
 			case *dir == "":
 				return usageError("-data-dir is required")
 			case *show && *yes:
@@ -77,9 +75,9 @@ server. -show and -save change nothing and work on a read-only disk.`,
 
 func showLog(c *invocation, r *agent.Recovery) {
 	if epoch := r.Last.Term.Epoch(); epoch != 0 {
-		fmt.Fprintf(c.stdout, "The cluster was last recovered in epoch %v.\n", epoch)
+		c.stdout.printf("The cluster was last recovered in epoch %v.\n", epoch)
 	}
-	fmt.Fprintf(c.stdout, "The log ends at index %d in term %d. Its servers are:\n", r.Last.Index, r.Last.Term)
+	c.stdout.printf("The log ends at index %d in term %d. Its servers are:\n", r.Last.Index, r.Last.Term)
 	var rows [][]string
 	for _, p := range slices.Concat(r.Members.Voters, r.Members.Learners) {
 		note := "will be removed"
@@ -90,7 +88,7 @@ func showLog(c *invocation, r *agent.Recovery) {
 		}
 		rows = append(rows, []string{string(p.ID), p.Addr, note})
 	}
-	printTable(c.stdout, rows)
+	c.stdout.table(rows)
 }
 
 func recoverAsSoleVoter(c *invocation, r *agent.Recovery, confirmed bool) error {
@@ -98,15 +96,11 @@ func recoverAsSoleVoter(c *invocation, r *agent.Recovery, confirmed bool) error 
 		return err
 	}
 	if !confirmed {
-		fmt.Fprint(c.stdout, "Make this server a single-server cluster? Type yes: ")
+		c.stdout.printf("Make this server a single-server cluster? Type yes: ")
 		line, _ := bufio.NewReader(c.stdin).ReadString('\n')
 		if strings.TrimSpace(line) != "yes" {
 			return fmt.Errorf("not confirmed: nothing was changed")
 		}
 	}
-	if err := r.MakeSoleVoter(); err != nil {
-		return err
-	}
-	fmt.Fprintln(c.stdout, "This server is now the only one in its cluster. Start it now.")
-	return nil
+	return c.confirm(r.MakeSoleVoter(), "This server is now the only one in its cluster. Start it now.\n")
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -9,9 +8,10 @@ import (
 
 var usageCommand = command{
 	name:     "operator usage instances",
-	usage:    "[options]",
 	synopsis: "count nodes, services and their instances",
 	scope:    scopeByFlags,
+	json:     true,
+	stale:    true,
 	about: `
 Counts the nodes, services and service instances in the catalog.
 
@@ -23,18 +23,13 @@ Counts the nodes, services and service instances in the catalog.
 		all := fs.Bool("all-datacenters", false, "query every datacenter")
 		fs.Bool("billable", false, "") // in Consul, selects the counts that this command prints
 		fs.Bool("connect", false, "")
-		staleFlag(fs)
-		asJSON := formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
-			if err := cmp.Or(noArguments(c), c.rejectFlags("because there is no service mesh", "connect")); err != nil {
+			if err := c.rejectFlags("because there is no service mesh", "connect"); err != nil {
 				return err
 			}
 			list, err := countUsage(ctx, c, *all)
-			if err != nil {
-				return err
-			}
 			header := []string{"Datacenter", "Nodes", "Services", "Instances"}
-			return printList(c.stdout, *asJSON, list, header, func(u datacenterUsage) []string {
+			return showTable(c, list, err, header, func(u datacenterUsage) []string {
 				return []string{u.Datacenter, fmt.Sprint(u.Nodes), fmt.Sprint(u.Services), fmt.Sprint(u.Instances)}
 			})
 		}

@@ -31,7 +31,7 @@ func TestWatchLeavesNoZombies(t *testing.T) {
 	adoptsOrphans = true
 	run := func(line string) string {
 		out := new(bytes.Buffer)
-		c := &invocation{args: []string{"/bin/sh", "-c", line}, streams: streams{stdout: out, stderr: os.Stderr}}
+		c := &invocation{args: []string{"/bin/sh", "-c", line}, streams: newStreams(nil, out, os.Stderr)}
 		if err := (watchOptions{}).runHandler(t.Context(), c, watchState{}); err != nil {
 			t.Fatal(err)
 		}

@@ -2,13 +2,10 @@ package main
 
 import (
 	"context"
-	"flag"
-	"fmt"
 )
 
 var reloadCommand = command{
 	name:     "reload",
-	usage:    "[options]",
 	synopsis: "reload the agent's configuration",
 	scope:    ownAgent,
 	about: `
@@ -19,20 +16,9 @@ warning lists any changed settings that require a restart.
 
     $ praetor reload
     Configuration reload triggered`,
-	options: func(*flag.FlagSet) action {
-		return func(ctx context.Context, c *invocation) error {
-			if err := noArguments(c); err != nil {
-				return err
-			}
-			warnings, err := c.client.Agent.ReloadAndReport(ctx)
-			if err != nil {
-				return err
-			}
-			fmt.Fprintln(c.stdout, "Configuration reload triggered")
-			for _, w := range warnings {
-				fmt.Fprintln(c.stderr, "Warning: "+w)
-			}
-			return nil
-		}
+	action: func(ctx context.Context, c *invocation) error {
+		warnings, err := c.client.Agent.ReloadAndReport(ctx)
+		defer c.warn(warnings...)
+		return c.confirm(err, "Configuration reload triggered\n")
 	},
 }

@@ -11,9 +11,10 @@ import (
 
 var rttCommand = command{
 	name:     "rtt",
-	usage:    "[options] NODE [NODE]",
+	args:     "NODE [NODE]",
 	synopsis: "estimate the round-trip time between two nodes",
 	scope:    scopeByFlags,
+	stale:    true,
 	about: `
 Estimates the round-trip time between two nodes from their network
 coordinates, without sending any packets between them. The second node
@@ -26,7 +27,6 @@ With -wan, the nodes are servers in any datacenter, such as n1.dc1. A node
 has no coordinate for the first few seconds after it starts.`,
 	options: func(fs *flag.FlagSet) action {
 		wan := fs.Bool("wan", false, "use WAN coordinates; specify nodes as NODE.DATACENTER")
-		staleFlag(fs)
 		return func(ctx context.Context, c *invocation) error { return rtt(ctx, c, *wan) }
 	},
 }
@@ -76,7 +76,7 @@ func rtt(ctx context.Context, c *invocation, wan bool) error {
 		}
 		coords[i] = coord
 	}
-	fmt.Fprintf(c.stdout, "Estimated %s <-> %s rtt: %.3f ms (using %s coordinates)\n",
+	c.stdout.printf("Estimated %s <-> %s rtt: %.3f ms (using %s coordinates)\n",
 		nodes[0], nodes[1], coords[0].DistanceTo(coords[1]).Seconds()*1000, source)
 	return nil
 }

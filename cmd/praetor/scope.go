@@ -9,7 +9,7 @@ package main
 //   - If the result is right anyway, the command warns and continues (warnIgnored).
 //
 // A command declares what -datacenter means with its scope, and that it honors -stale by
-// calling staleFlag. Help lists only the flags that a command honors.
+// setting stale. Help lists only the flags that a command honors.
 
 import (
 	"context"
@@ -99,7 +99,7 @@ func (c *invocation) rejectFlags(when string, names ...string) error {
 // the sentence "-FLAG has no effect".
 func (c *invocation) warnIgnored(when string, names ...string) {
 	for _, name := range c.changedFlags(names...) {
-		fmt.Fprintf(c.stderr, "Warning: -%s has no effect %s\n", name, when)
+		c.stderr.printf("Warning: -%s has no effect %s\n", name, when)
 	}
 }
 

@@ -87,7 +87,7 @@ func (f *fakeAgent) runOnce(line, extra []string) outcome {
 	defer cancel()
 	var stdout strings.Builder
 	stderr := cancelOnText{new(strings.Builder), "retrying", cancel}
-	code := cmd.run(ctx, slices.Concat([]string{"-http-addr=" + f.addr}, extra, args), streams{strings.NewReader(""), &stdout, stderr})
+	code := cmd.run(ctx, slices.Concat([]string{"-http-addr=" + f.addr}, extra, args), newStreams(strings.NewReader(""), &stdout, stderr))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	requests := f.requests
@@ -189,7 +189,7 @@ func TestOwnDatacenterNeedsNoPermission(t *testing.T) {
 	defer srv.Close()
 	for dc, want := range map[string]int{"west": exitOK, "east": exitFailed} {
 		args := []string{"services", "register", "-http-addr=" + srv.URL, "-datacenter=" + dc, "-name=web"}
-		if code := run(t.Context(), args, streams{nil, io.Discard, io.Discard}); code != want {
+		if code := run(t.Context(), args, newStreams(nil, io.Discard, io.Discard)); code != want {
 			t.Errorf("-datacenter=%s: exit %d, want %d", dc, code, want)
 		}
 	}
@@ -233,7 +233,7 @@ func TestNoCommandIgnoresItsOwnFlags(t *testing.T) {
 		cmd, _, _ := findCommand(args)
 		without := f.run(args)
 		fs := flag.NewFlagSet(cmd.name, flag.ContinueOnError)
-		cmd.options(fs)
+		cmd.defineFlags(&invocation{flags: fs})
 		fs.VisitAll(func(fl *flag.Flag) {
 			name := " -" + fl.Name
 			if strings.Contains(line, name) || slices.Contains(invisible, cmd.name+name) {

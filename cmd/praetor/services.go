@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -16,7 +17,7 @@ import (
 
 var servicesRegisterCommand = command{
 	name:     "services register",
-	usage:    "[options] [FILE ...]",
+	args:     "[FILE ...]",
 	synopsis: "register services with the agent",
 	scope:    ownAgent,
 	about: `
@@ -56,7 +57,7 @@ Services persist across agent restarts until you run 'services deregister'.`,
 				if err := c.client.Agent.RegisterService(ctx, s); err != nil {
 					return withProgress(i, len(services), fmt.Errorf("service %q: %w", s.Name, err))
 				}
-				fmt.Fprintf(c.stdout, "Registered service: %s\n", s.Name)
+				c.stdout.printf("Registered service: %s\n", s.Name)
 			}
 			return err
 		}
@@ -80,7 +81,7 @@ func addTaggedAddress(d *api.ServiceDefinition, s string) error {
 
 var servicesDeregisterCommand = command{
 	name:     "services deregister",
-	usage:    "[options] [FILE ...]",
+	args:     "[FILE ...]",
 	synopsis: "deregister services from the agent",
 	scope:    ownAgent,
 	about: `
@@ -97,14 +98,11 @@ configuration files, delete it there and run 'praetor reload'.
 		return func(ctx context.Context, c *invocation) error {
 			services, err := readDefinitions(c, api.ServiceDefinition{ID: *id}, "id", *id)
 			for i, s := range services {
-				id := s.ID
-				if id == "" {
-					id = s.Name
-				}
+				id := cmp.Or(s.ID, s.Name)
 				if err := c.client.Agent.DeregisterService(ctx, id); err != nil {
 					return withProgress(i, len(services), fmt.Errorf("service %q: %w", id, err))
 				}
-				fmt.Fprintf(c.stdout, "Deregistered service: %s\n", id)
+				c.stdout.printf("Deregistered service: %s\n", id)
 			}
 			return err
 		}
@@ -126,12 +124,10 @@ func readDefinitions(c *invocation, d api.ServiceDefinition, flagName, flagValue
 	var all []api.ServiceDefinition
 	for _, name := range c.args {
 		services, hasTopLevelChecks, warnings, err := config.ReadServices(name)
-		for _, w := range warnings {
-			fmt.Fprintln(c.stderr, "Warning: "+w)
-		}
+		c.warn(warnings...)
 		switch {
 		case err != nil:
-			return nil, err
+			return nil, multilineError{err}
 		case len(services) == 0:
 			return nil, fmt.Errorf(`%s: no service found: expected {"service": {...}} or {"services": [...]}`, name)
 		case hasTopLevelChecks && flagName == "name": // when registering: without its check, the service would always be healthy

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -12,8 +13,9 @@ import (
 
 var sessionListCommand = command{
 	name:     "session list",
-	usage:    "[options]",
 	synopsis: "list sessions",
+	json:     true,
+	stale:    true,
 	about: `
 Lists all sessions, or the sessions on one node. Sessions hold locks on keys.
 
@@ -22,23 +24,16 @@ Lists all sessions, or the sessions on one node. Sessions hold locks on keys.
     adf4238a-882b-9ddc-4a9d-5b6758e4159e  web1  mailer  15s  15s    release`,
 	options: func(fs *flag.FlagSet) action {
 		node := fs.String("node", "", "list only sessions on the node with this `name`")
-		stale, asJSON := staleFlag(fs), formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
-			if err := noArguments(c); err != nil {
-				return err
-			}
 			read := c.client.Session.List
 			if *node != "" {
 				read = func(ctx context.Context, o client.QueryOptions) ([]client.SessionEntry, client.QueryMeta, error) {
 					return c.client.Session.Node(ctx, *node, o)
 				}
 			}
-			list, _, err := read(ctx, readOptions(*stale))
-			if err != nil {
-				return err
-			}
+			list, _, err := read(ctx, client.QueryOptions{})
 			header := []string{"ID", "Node", "Name", "TTL", "Delay", "Behavior"}
-			return printList(c.stdout, *asJSON, list, header, func(s client.SessionEntry) []string {
+			return showTable(c, list, err, header, func(s client.SessionEntry) []string {
 				return []string{s.ID, orDash(s.Node), orDash(s.Name), orDash(s.TTL), s.LockDelay.String(), s.Behavior}
 			})
 		}
@@ -47,8 +42,10 @@ Lists all sessions, or the sessions on one node. Sessions hold locks on keys.
 
 var sessionInfoCommand = command{
 	name:     "session info",
-	usage:    "[options] ID",
+	args:     "ID",
 	synopsis: "show a session",
+	json:     true,
+	stale:    true,
 	about: `
 Shows a session, including the checks whose failure invalidates it.
 
@@ -62,39 +59,35 @@ Shows a session, including the checks whose failure invalidates it.
     Behavior   release
 
 Exits with status 2 if the session does not exist.`,
-	options: func(fs *flag.FlagSet) action {
-		stale, asJSON := staleFlag(fs), formatFlag(fs)
-		return func(ctx context.Context, c *invocation) error {
-			id, err := sessionArgument(c)
-			if err != nil {
-				return err
-			}
-			s, _, err := c.client.Session.Info(ctx, id, readOptions(*stale))
-			switch {
-			case err != nil:
-				return err
-			case s == nil:
-				fmt.Fprintf(c.stderr, "There is no session %s\n", id)
-				return errNegativeResult
-			case *asJSON:
-				return printJSON(c.stdout, s)
-			}
-			checks := s.NodeChecks
-			for _, check := range s.ServiceChecks {
-				checks = append(checks, check.ID)
-			}
-			printTable(c.stdout, [][]string{
-				{"ID", s.ID}, {"Name", orDash(s.Name)}, {"Node", orDash(s.Node)}, {"Checks", orDash(strings.Join(checks, ", "))},
-				{"TTL", orDash(s.TTL)}, {"LockDelay", s.LockDelay.String()}, {"Behavior", s.Behavior},
-			})
-			return nil
+	action: func(ctx context.Context, c *invocation) error {
+		id, err := sessionArgument(c)
+		if err != nil {
+			return err
 		}
+		s, _, err := c.client.Session.Info(ctx, id, client.QueryOptions{})
+		switch {
+		case err != nil:
+			return err
+		case s == nil:
+			c.stderr.printf("There is no session %s\n", id)
+			return errNegativeResult
+		case c.json:
+			return c.stdout.json(s)
+		}
+		checks := s.NodeChecks
+		for _, check := range s.ServiceChecks {
+			checks = append(checks, check.ID)
+		}
+		c.stdout.table([][]string{
+			{"ID", s.ID}, {"Name", orDash(s.Name)}, {"Node", orDash(s.Node)}, {"Checks", orDash(strings.Join(checks, ", "))},
+			{"TTL", orDash(s.TTL)}, {"LockDelay", s.LockDelay.String()}, {"Behavior", s.Behavior},
+		})
+		return nil
 	},
 }
 
 var sessionCreateCommand = command{
 	name:     "session create",
-	usage:    "[options]",
 	synopsis: "create a session",
 	about: `
 Creates a session on the agent's node and prints its ID. The session is
@@ -115,9 +108,6 @@ To hold a lock while a command runs, use 'praetor lock' instead.`,
 		fs.DurationVar(&s.LockDelay, "lock-delay", client.DefaultLockDelay, "how long the session's locks cannot be reacquired after it is\ninvalidated, 0 to 1m")
 		checks := fs.Bool("checks", true, "invalidate the session when its node fails; if false, only the TTL\napplies")
 		return func(ctx context.Context, c *invocation) error {
-			if err := noArguments(c); err != nil {
-				return err
-			}
 			// To the client, a LockDelay of 0 means the default.
 			if s.LockDelay == 0 {
 				s.LockDelay = client.NoLockDelay
@@ -126,18 +116,14 @@ To hold a lock while a command runs, use 'praetor lock' instead.`,
 				s.NodeChecks = []string{}
 			}
 			id, err := c.client.Session.Create(ctx, s)
-			if err != nil {
-				return err
-			}
-			fmt.Fprintln(c.stdout, id)
-			return nil
+			return c.confirm(err, "%s\n", id)
 		}
 	},
 }
 
 var sessionRenewCommand = command{
 	name:     "session renew",
-	usage:    "[options] ID",
+	args:     "ID",
 	synopsis: "renew a session",
 	about: `
 Renews a session, which resets its TTL.
@@ -157,7 +143,7 @@ With -every, keeps renewing until interrupted or the session is invalidated.`,
 				if err := c.client.Session.Renew(ctx, id); err != nil {
 					return err
 				}
-				fmt.Fprintf(c.stdout, "Session renewed: %s\n", id)
+				c.stdout.printf("Session renewed: %s\n", id)
 				if *every <= 0 {
 					return nil
 				}
@@ -173,7 +159,7 @@ With -every, keeps renewing until interrupted or the session is invalidated.`,
 
 var sessionDestroyCommand = command{
 	name:     "session destroy",
-	usage:    "[options] ID",
+	args:     "ID",
 	synopsis: "destroy a session and release its locks",
 	about: `
 Destroys a session. Depending on its behavior, its locks are released or its
@@ -181,18 +167,12 @@ keys are deleted. The locks cannot be reacquired until its lock-delay expires.
 
     $ praetor session destroy adf4238a-882b-9ddc-4a9d-5b6758e4159e
     Session destroyed: adf4238a-882b-9ddc-4a9d-5b6758e4159e`,
-	options: func(*flag.FlagSet) action {
-		return func(ctx context.Context, c *invocation) error {
-			id, err := sessionArgument(c)
-			if err != nil {
-				return err
-			}
-			if err := c.client.Session.Destroy(ctx, id); err != nil {
-				return err
-			}
-			fmt.Fprintf(c.stdout, "Session destroyed: %s\n", id)
-			return nil
+	action: func(ctx context.Context, c *invocation) error {
+		id, err := sessionArgument(c)
+		if err != nil {
+			return err
 		}
+		return c.confirm(c.client.Session.Destroy(ctx, id), "Session destroyed: %s\n", id)
 	},
 }
 
@@ -204,9 +184,4 @@ func sessionArgument(c *invocation) (string, error) {
 }
 
 // orDash returns s, or "-" if s is empty.
-func orDash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
-}
+func orDash(s string) string { return cmp.Or(s, "-") }

@@ -18,7 +18,7 @@ import (
 
 var snapshotSaveCommand = command{
 	name:     "snapshot save",
-	usage:    "[options] FILE",
+	args:     "FILE",
 	synopsis: "save a snapshot of the cluster's state",
 	about: `
 Saves a point-in-time snapshot of the replicated state, including keys, the
@@ -87,7 +87,7 @@ func appendFilenameParts(ctx context.Context, c *invocation, name, parts string)
 func snapshotSave(ctx context.Context, c *invocation, name string, stale, noHistory bool) error {
 	if stale {
 		if leader, err := c.client.Status.Leader(ctx); err == nil && leader == "" {
-			c.warn([]string{"the server has no leader, so the snapshot may be missing writes that other servers have"})
+			c.warn("the server has no leader, so the snapshot may be missing writes that other servers have")
 		}
 	}
 	save := c.client.Snapshot.Save
@@ -110,7 +110,7 @@ func saveVerified(c *invocation, name string, save func(io.Writer) error) (err e
 			os.Remove(f.Name())
 		}
 	}()
-	p := startProgress(c.stderr, isTerminal(c.stderr), "Saving the snapshot", 0)
+	p := startProgress(c.stderr.raw, isTerminal(c.stderr.raw), "Saving the snapshot", 0)
 	defer p.stop()
 	if err := save(io.MultiWriter(f, p)); err != nil {
 		return err
@@ -133,7 +133,7 @@ func saveVerified(c *invocation, name string, save func(io.Writer) error) (err e
 		return err
 	}
 	p.stop()
-	fmt.Fprintf(c.stdout, "Saved and verified snapshot to index %d\n", meta.Index)
+	c.stdout.printf("Saved and verified snapshot to index %d\n", meta.Index)
 	return nil
 }
 
@@ -150,7 +150,7 @@ func readWithProgress(f *os.File, p *progress, stage string) (io.Reader, error) 
 
 var snapshotRestoreCommand = command{
 	name:     "snapshot restore",
-	usage:    "[options] FILE",
+	args:     "FILE",
 	synopsis: "restore the cluster's state from a snapshot",
 	about: `
 Atomically replaces the state of a running cluster with a snapshot written by
@@ -164,19 +164,16 @@ indexes never decrease. If the restore fails, nothing changes.
 State that has a live owner is preserved: the servers, the agents' nodes and
 services, and sessions along with their locked keys, semaphores and prepared
 queries. The output lists everything that was preserved or skipped.`,
-	options: func(*flag.FlagSet) action {
-		return func(ctx context.Context, c *invocation) error {
-			if len(c.args) != 1 {
-				return usageError("expected exactly one file name")
-			}
-			notes, err := snapshotRestore(ctx, c, c.args[0])
-			if err != nil {
-				return err
-			}
-			fmt.Fprintln(c.stdout, "Restored snapshot")
-			printNotes(c, notes)
-			return nil
+	action: func(ctx context.Context, c *invocation) error {
+		if len(c.args) != 1 {
+			return usageError("expected exactly one file name")
 		}
+		notes, err := snapshotRestore(ctx, c, c.args[0])
+		if err == nil {
+			c.stdout.println("Restored snapshot")
+			printNotes(c, notes)
+		}
+		return err
 	},
 }
 
@@ -188,7 +185,7 @@ func snapshotRestore(ctx context.Context, c *invocation, name string) (notes []s
 	}
 	defer f.Close()
 	const verifying = "Verifying the snapshot"
-	p := startProgress(c.stderr, isTerminal(c.stderr), verifying, 0)
+	p := startProgress(c.stderr.raw, isTerminal(c.stderr.raw), verifying, 0)
 	defer p.stop()
 	r, err := readWithProgress(f, p, verifying)
 	if err == nil {

@@ -20,8 +20,9 @@ import (
 
 var snapshotInspectCommand = command{
 	name:     "snapshot inspect",
-	usage:    "[options] FILE",
+	args:     "FILE",
 	synopsis: "verify and describe a snapshot file",
+	json:     true,
 	about: `
 Verifies a snapshot file and shows its size, its Raft index and term, and the
 servers in the cluster at the time.
@@ -49,7 +50,6 @@ With -kvdetails, also shows the bytes used by keys and values, by prefix.
 		fs.BoolVar(&o.kvDetails, "kvdetails", false, "show the space used by keys, grouped by prefix")
 		fs.IntVar(&o.depth, "kvdepth", defaultKVDepth, "with -kvdetails, `number` of path segments to group by")
 		fs.StringVar(&o.prefix, "kvfilter", "", "with -kvdetails, include only keys with this `prefix`")
-		asJSON := formatFlag(fs)
 		return func(_ context.Context, c *invocation) error {
 			switch {
 			case len(c.args) != 1:
@@ -60,14 +60,7 @@ With -kvdetails, also shows the bytes used by keys and values, by prefix.
 				return usageError("-kvdepth must be at least 1")
 			}
 			result, err := inspectSnapshot(c.args[0], o)
-			switch {
-			case err != nil:
-				return err
-			case *asJSON:
-				return printJSON(c.stdout, result)
-			}
-			printInspection(c, result)
-			return nil
+			return c.show(result, err, func() { printInspection(c, result) })
 		}
 	},
 }
@@ -153,10 +146,10 @@ func groupKeys(entries []*kv.Entry, depth int) []keyGroup {
 // printNotes lists the data that a restore changes or skips.
 func printNotes[Note any](c *invocation, notes []Note) {
 	if len(notes) > 0 {
-		fmt.Fprintln(c.stdout, "\nSome data is not restored as it appears in the snapshot:")
+		c.stdout.printf("\nSome data is not restored as it appears in the snapshot:\n")
 	}
 	for _, n := range notes {
-		fmt.Fprintln(c.stdout, " ", n)
+		c.stdout.println(" ", n)
 	}
 }
 
@@ -176,16 +169,16 @@ func printInspection(c *invocation, result inspection) {
 	if result.Program != "" {
 		rows = append(rows, []string{"Program", result.Program})
 	}
-	printTable(c.stdout, rows)
+	c.stdout.table(rows)
 	printNotes(c, result.Notes)
 	if len(result.StatsKV) == 0 {
 		return
 	}
-	fmt.Fprintln(c.stdout)
+	c.stdout.println()
 	rows, count := [][]string{{"Key Name", "Count", "Size"}}, 0
 	for _, g := range result.StatsKV {
 		rows = append(rows, []string{g.Name, strconv.Itoa(g.Count), strconv.Itoa(g.Sum)})
 		count += g.Count
 	}
-	printTable(c.stdout, append(rows, []string{"Total", strconv.Itoa(count), strconv.Itoa(result.TotalSizeKV)}))
+	c.stdout.table(append(rows, []string{"Total", strconv.Itoa(count), strconv.Itoa(result.TotalSizeKV)}))
 }

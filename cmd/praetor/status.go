@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -19,8 +18,9 @@ import (
 
 var statusCommand = command{
 	name:     "status",
-	usage:    "[options] [SERVICE]",
+	args:     "[SERVICE]",
 	synopsis: "show what is failing, why and since when",
+	json:     true,
 	about: `
 Shows the quorum, the failing nodes and the failing services, worst first.
 With SERVICE, shows the instances of that service that are not passing. It
@@ -41,9 +41,8 @@ Exit status:
     3  unknown: no response, no permission, or a wrong command line`,
 	failureCode: exitStatusUnknown,
 	options: func(fs *flag.FlagSet) action {
-		asJSON := formatFlag(fs)
 		all := fs.Bool("all", false, "show every row and longer reasons, instead of one screen")
-		return func(ctx context.Context, c *invocation) error { return status(ctx, c, *asJSON, *all) }
+		return func(ctx context.Context, c *invocation) error { return status(ctx, c, *all) }
 	},
 }
 
@@ -54,7 +53,7 @@ const (
 	exitStatusUnknown  = 3
 )
 
-func status(ctx context.Context, c *invocation, asJSON, all bool) error {
+func status(ctx context.Context, c *invocation, all bool) error {
 	service := strings.Join(c.args, "")
 	if len(c.args) > 1 || len(c.args) == 1 && service == "" {
 		return usageError("expected at most one service name, after any options")
@@ -62,19 +61,19 @@ func status(ctx context.Context, c *invocation, asJSON, all bool) error {
 	s, err := fetchStatus(ctx, c, service)
 	switch {
 	case err != nil && isRefusal(err):
-		fmt.Fprintf(c.stdout, "CRITICAL\nNot serving: %v\n", err)
+		c.stdout.printf("CRITICAL\nNot serving: %v\n", err)
 		return exitCode(exitStatusCritical)
 	case err != nil:
-		return err
 	case s.Level == apitypes.LevelOK && s.Filtered && service == "" && len(s.Quorum.Servers) == 0:
 		// A monitoring script that has lost its token must not stay green.
 		return errors.New("the cluster has a leader, but the token may not read its nodes, so their health is unknown: use a token with read permission for nodes and services")
-	case asJSON:
-		if err := printJSON(c.stdout, s); err != nil {
-			return err
-		}
-	default:
-		statusScreen{c.stdout, s, all}.print(service)
+	case s.Quorum.OK && s.Refusal == "" && s.Filtered &&
+		len(s.Services) == 1 && s.Services[0].Total == 0 && service != "":
+		return fmt.Errorf("no instance of %q is visible to the token, so its health is unknown: "+
+			"use a token with read permission for the service and all nodes", service)
+	}
+	if err := c.show(s, err, func() { statusScreen{c.stdout, s, all}.print(service) }); err != nil {
+		return err
 	}
 	switch s.Level {
 	case apitypes.LevelOK:
@@ -116,28 +115,28 @@ const (
 
 // statusScreen prints a status for people.
 type statusScreen struct {
-	w io.Writer
+	stdout output
 	api.ClusterStatus
 	all bool
 }
 
 func (s statusScreen) print(service string) {
-	fmt.Fprintf(s.w, "%s: %s", strings.ToUpper(s.Level), s.Datacenter)
+	s.stdout.printf("%s: %s", strings.ToUpper(s.Level), s.Datacenter)
 	if s.Agent != "" {
-		fmt.Fprintf(s.w, ", as seen by %s", s.Agent)
+		s.stdout.printf(", as seen by %s", s.Agent)
 	}
-	fmt.Fprintf(s.w, "\n%s\n", describeQuorum(s.Quorum))
+	s.stdout.printf("\n%s\n", describeQuorum(s.Quorum))
 	if s.Refusal != "" && s.Refusal != s.Quorum.Advice {
-		fmt.Fprintln(s.w, "Not serving: "+s.Refusal)
+		s.stdout.println("Not serving: " + s.Refusal)
 	}
 	switch {
 	case s.NoCatalog:
-		fmt.Fprintln(s.w, "The health of services is unknown: no server can supply the catalog.")
+		s.stdout.println("The health of services is unknown: no server can supply the catalog.")
 	case s.Stale:
-		fmt.Fprintln(s.w, "The health of services is as of the last leader, and may be out of date.")
+		s.stdout.println("The health of services is as of the last leader, and may be out of date.")
 	}
 	if s.Filtered {
-		fmt.Fprintln(s.w, "Filtered by ACLs: only what the token is known to be allowed to read is shown.")
+		s.stdout.println("Filtered by ACLs: only what the token is known to be allowed to read is shown.")
 	}
 	if service == "" {
 		s.printOverview()
@@ -147,11 +146,11 @@ func (s statusScreen) print(service string) {
 }
 
 // describeQuorum returns one line if there is a leader, and otherwise also the advice.
-func describeQuorum(q api.Quorum) string {
+func describeQuorum(q api.Quorum) escaped {
 	if q.OK {
-		return "Leader " + q.Leader + ": " + q.Summary
+		return escaped(escape("Leader " + q.Leader + ": " + q.Summary))
 	}
-	return "No quorum: " + q.Summary + "\nWhat to do: " + q.Advice
+	return "No quorum: " + quote(q.Summary) + "\nWhat to do: " + quote(q.Advice)
 }
 
 func (s statusScreen) printOverview() {
@@ -173,22 +172,22 @@ func (s statusScreen) printOverview() {
 	s.printRows([]string{"Node", "Status", "For", "Reason"}, nodes, nodeRows)
 	s.printRows([]string{"Service", "Status", "Failing", "For", "Node", "Reason"}, services, screenRows-nodeRows)
 	if len(nodes)+len(services) == 0 && !s.NoCatalog {
-		fmt.Fprintln(s.w, "No failing nodes or services.")
+		s.stdout.println("No failing nodes or services.")
 	}
 }
 
 func (s statusScreen) printService(v api.ServiceStatus) {
 	if v.Total == 0 {
-		fmt.Fprintf(s.w, "Service %s: %s\n", v.Name, v.Reason)
+		s.stdout.printf("Service %s: %s\n", v.Name, v.Reason)
 		return
 	}
-	fmt.Fprintf(s.w, "Service %s: %d of %d passing", v.Name, v.Passing, v.Total)
+	s.stdout.printf("Service %s: %d of %d passing", v.Name, v.Passing, v.Total)
 	for i, n := range []int{v.Critical, v.Warning, v.Maintenance} {
 		if n > 0 {
-			fmt.Fprintf(s.w, ", %d %s", n, []string{"critical", "warning", "in maintenance"}[i])
+			s.stdout.printf(", %d %s", n, []string{"critical", "warning", "in maintenance"}[i])
 		}
 	}
-	fmt.Fprintln(s.w)
+	s.stdout.println()
 	var rows [][]string
 	for _, f := range s.Instances {
 		rows = append(rows, []string{f.ServiceID, f.Node, f.Status, s.age(f.Since), f.CheckID, f.Reason})
@@ -217,10 +216,10 @@ func (s statusScreen) printRows(header []string, rows [][]string, limit int) {
 			table[i] = slices.Delete(row, age, age+1)
 		}
 	}
-	fmt.Fprintln(s.w)
-	printTable(s.w, table)
+	s.stdout.println()
+	s.stdout.table(table)
 	if omitted > 0 {
-		fmt.Fprintf(s.w, "... and %d more; use -all to see them\n", omitted)
+		s.stdout.printf("... and %d more; use -all to see them\n", omitted)
 	}
 }
 

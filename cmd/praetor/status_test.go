@@ -24,7 +24,7 @@ func runStatusAgainst(t *testing.T, s *api.ClusterStatus, args ...string) (outpu
 	}))
 	defer agent.Close()
 	var out strings.Builder
-	code = run(t.Context(), append([]string{"status", "-http-addr=" + agent.URL}, args...), streams{nil, &out, &out})
+	code = run(t.Context(), append([]string{"status", "-http-addr=" + agent.URL}, args...), newStreams(nil, &out, &out))
 	return out.String(), code
 }
 
@@ -47,6 +47,24 @@ func TestStatusWithoutPermissionIsUnknown(t *testing.T) {
 	s := &api.ClusterStatus{Level: "ok", Filtered: true, Quorum: api.Quorum{OK: true}}
 	if output, code := runStatusAgainst(t, s); code != exitStatusUnknown || strings.Contains(output, "OK") {
 		t.Errorf("exit %d, want %d: %s", code, exitStatusUnknown, output)
+	}
+}
+
+func TestStatusOfHiddenServiceIsUnknown(t *testing.T) {
+	for _, test := range []struct {
+		filtered, leader bool
+		instances, want  int
+	}{
+		{true, true, 0, exitStatusUnknown},
+		{false, true, 0, exitStatusCritical}, // the service does not exist
+		{true, true, 1, exitStatusCritical},
+		{true, false, 0, exitStatusCritical},
+	} {
+		s := &api.ClusterStatus{Level: "critical", Filtered: test.filtered, Quorum: api.Quorum{OK: test.leader},
+			Services: []api.ServiceStatus{{Name: "web", Total: test.instances}}}
+		if output, code := runStatusAgainst(t, s, "web"); code != test.want {
+			t.Errorf("%+v: exit %d: %s", test, code, output)
+		}
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"regexp"
@@ -22,7 +21,6 @@ import (
 
 var tlsCACreateCommand = command{
 	name:     "tls ca create",
-	usage:    "[options]",
 	synopsis: "create a certificate authority",
 	about: `
 Creates a certificate authority (CA) in the current directory. Give every
@@ -131,8 +129,6 @@ func (o *certOptions) finish(c *invocation) error {
 	o.domain, o.dc = strings.ToLower(strings.TrimSuffix(o.domain, ".")), strings.ToLower(o.dc)
 	o.Lifetime = time.Duration(o.days) * 24 * time.Hour
 	switch {
-	case len(c.args) > 0:
-		return usageError(fmt.Sprintf("%q is not an option", c.args[0]))
 	case o.days < 1 || o.days > maxCertDays:
 		return usageError(fmt.Sprintf("-days must be from 1 to %d", maxCertDays))
 	case !hostNamePattern.MatchString(o.domain):
@@ -172,14 +168,14 @@ func (o *certOptions) createCert(c *invocation, role string) error {
 		return fmt.Errorf("sign with %s: %w", caFile, err)
 	}
 	if role == "server" {
-		fmt.Fprintln(c.stdout, "==> WARNING: anyone with this key can act as a server and read all data, including ACL tokens.")
+		c.stdout.println("==> WARNING: anyone with this key can act as a server and read all data, including ACL tokens.")
 	} else if i := slices.IndexFunc(o.DNS, o.matchesServerName); i >= 0 {
-		fmt.Fprintf(c.stderr, "Warning: the name %s makes this a server certificate: anyone with its key can act as a server and read all data, including ACL tokens\n", o.DNS[i])
+		c.stderr.printf("Warning: the name %s makes this a server certificate: anyone with its key can act as a server and read all data, including ACL tokens\n", o.DNS[i])
 	}
 	if ca.Leaf.NotAfter.Before(cert.Leaf.NotAfter) {
-		fmt.Fprintf(c.stderr, "Warning: the CA expires before the certificate, on %s\n", ca.Leaf.NotAfter.Format(time.DateOnly))
+		c.stderr.printf("Warning: the CA expires before the certificate, on %s\n", ca.Leaf.NotAfter.Format(time.DateOnly))
 	}
-	fmt.Fprintf(c.stdout, "==> Using %s and %s\n", caFile, keyFile)
+	c.stdout.printf("==> Using %s and %s\n", caFile, keyFile)
 	// Use the lowest number whose files do not exist yet.
 	for n := 0; ; n++ {
 		if err := saveKeyPair(c.stdout, fmt.Sprintf("%s-%s-%s-%d", o.dc, role, o.domain, n), cert); !errors.Is(err, os.ErrExist) {
@@ -216,7 +212,7 @@ func (o *certOptions) addDefaultNames(role string) error {
 
 // saveKeyPair writes both STEM.pem and STEM-key.pem, or neither. It never overwrites a
 // file.
-func saveKeyPair(out io.Writer, stem string, pair *tls.Certificate) error {
+func saveKeyPair(out output, stem string, pair *tls.Certificate) error {
 	cert, key, err := pki.Encode(pair)
 	if err != nil {
 		return err
@@ -228,7 +224,7 @@ func saveKeyPair(out io.Writer, stem string, pair *tls.Certificate) error {
 		os.Remove(stem + ".pem")
 		return err
 	}
-	fmt.Fprintf(out, "==> Saved %s.pem\n==> Saved %[1]s-key.pem\n", stem)
+	out.printf("==> Saved %s.pem\n==> Saved %[1]s-key.pem\n", stem)
 	return nil
 }
 

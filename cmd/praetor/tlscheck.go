@@ -15,7 +15,7 @@ import (
 
 var tlsCertCheckCommand = command{
 	name:     "tls cert check",
-	usage:    "[options] FILE",
+	args:     "FILE",
 	synopsis: "check that agents will accept a certificate",
 	about: `
 Prints a certificate's names, issuer and expiration time. Fails if the CA did
@@ -60,7 +60,7 @@ func checkCertificate(c *invocation, caFile, keyFile string, names []string) err
 	for _, ip := range leaf.IPAddresses {
 		certNames = append(certNames, ip.String())
 	}
-	printTable(c.stdout, [][]string{
+	c.stdout.table([][]string{
 		{"Names:", strings.Join(certNames, ", ")},
 		{"Issuer:", leaf.Issuer.CommonName},
 		{"Expires:", leaf.NotAfter.Format(time.RFC3339)},
@@ -80,9 +80,5 @@ func checkCertificate(c *invocation, caFile, keyFile string, names []string) err
 		_, _, err := pki.ReadPair(c.args[0], keyFile)
 		problems = append(problems, err)
 	}
-	if err := errors.Join(problems...); err != nil {
-		return err
-	}
-	fmt.Fprintln(c.stdout, "The certificate is valid.")
-	return nil
+	return c.confirm(errors.Join(problems...), "The certificate is valid.\n")
 }

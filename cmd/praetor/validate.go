@@ -17,7 +17,7 @@ import (
 
 var validateCommand = command{
 	name:     "validate",
-	usage:    "[options] FILE_OR_DIRECTORY ...",
+	args:     "FILE_OR_DIRECTORY ...",
 	synopsis: "check configuration files",
 	about: `
 Reads configuration files in the order given and runs the agent's startup
@@ -75,12 +75,10 @@ func validate(c *invocation, format string, quiet bool) error {
 		err = redact.Error(agent.Check(cfg, slog.New(redact.Handler(warningCollector{&warnings}))))
 	}
 	if !quiet || err != nil {
-		for _, w := range warnings {
-			fmt.Fprintln(c.stderr, "Warning: "+w)
-		}
+		c.warn(warnings...)
 	}
 	if err != nil {
-		return err
+		return multilineError{err}
 	}
 	// An agent would start despite invalid definitions, but would not be able to use
 	// them.
@@ -88,7 +86,7 @@ func validate(c *invocation, format string, quiet bool) error {
 		return fmt.Errorf("%w; definitions that the agent cannot use: %d", invalid[0], len(invalid))
 	}
 	if !quiet {
-		fmt.Fprintln(c.stdout, "Configuration is valid!")
+		c.stdout.println("Configuration is valid!")
 	}
 	return nil
 }

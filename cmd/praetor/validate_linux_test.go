@@ -17,7 +17,7 @@ import (
 // error.
 func runValidate(t *testing.T, name string) (int, string) {
 	var stdout, stderr bytes.Buffer
-	code := run(t.Context(), []string{"validate", name}, streams{strings.NewReader(""), &stdout, &stderr})
+	code := run(t.Context(), []string{"validate", name}, newStreams(strings.NewReader(""), &stdout, &stderr))
 	return code, stderr.String()
 }
 

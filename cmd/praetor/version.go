@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"flag"
-	"fmt"
 	"runtime/debug"
 	"strings"
 )
@@ -32,28 +30,22 @@ const protocolVersion = 1
 
 var versionCommand = command{
 	name:     "version",
-	usage:    "[options]",
 	synopsis: "print the version",
+	json:     true,
 	about:    `Prints the version, the source revision and the protocol version.`,
 	local:    true,
-	options: func(fs *flag.FlagSet) action {
-		asJSON := formatFlag(fs)
-		return func(_ context.Context, c *invocation) error {
-			if err := noArguments(c); err != nil {
-				return err
-			}
-			if *asJSON {
-				return printJSON(c.stdout, versionInfo{
-					Version: buildVersion, Release: version, Revision: revision(), RPC: protocolRange{protocolVersion, protocolVersion, protocolVersion},
-				})
-			}
-			fmt.Fprintf(c.stdout, "Praetor v%s\n", version)
-			if r := revision(); r != "" {
-				fmt.Fprintf(c.stdout, "Revision %s\n", r)
-			}
-			fmt.Fprintf(c.stdout, "Protocol %d\n", protocolVersion)
-			return nil
+	action: func(_ context.Context, c *invocation) error {
+		if c.json {
+			return c.stdout.json(versionInfo{
+				Version: buildVersion, Release: version, Revision: revision(), RPC: protocolRange{protocolVersion, protocolVersion, protocolVersion},
+			})
 		}
+		c.stdout.printf("Praetor v%s\n", version)
+		if r := revision(); r != "" {
+			c.stdout.printf("Revision %s\n", r)
+		}
+		c.stdout.printf("Protocol %d\n", protocolVersion)
+		return nil
 	},
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -22,9 +23,11 @@ import (
 
 var watchCommand = command{
 	name:     "watch",
-	usage:    "[options] -type=TYPE [COMMAND [ARGUMENT ...]]",
+	usage:    "[options] -type=TYPE",
+	args:     "[COMMAND [ARGUMENT ...]]",
 	synopsis: "run a command whenever data changes",
 	scope:    scopeByFlags,
+	stale:    true,
 	about: `
 Watches keys, services, nodes, checks or events. Runs the command immediately
 and after every change, with the current state as JSON on its standard input,
@@ -50,13 +53,10 @@ agent is unreachable, the watch keeps retrying.`,
 		fs.StringVar(&o.event, "name", "", "event `name`, for -type=event (default: all events)")
 		fs.StringVar(&o.filter, "filter", "", "for nodes, services and checks, include only those that match this\n`expression`")
 		fs.BoolVar(&o.shell, "shell", true, "run the command in a shell")
-		stale := staleFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
 			if err := checkWatchFlags(ctx, c, o.kind); err != nil {
 				return err
 			}
-			o.queryOptions = readOptions(*stale)
-			o.queryOptions.Filter = o.filter
 			return watch(ctx, c, o)
 		}
 	},
@@ -96,7 +96,6 @@ type watchOptions struct {
 	tags               stringListFlag
 	event, filter      string
 	passingOnly, shell bool
-	queryOptions       client.QueryOptions
 }
 
 // A stateReader reads the current state of the watched data.
@@ -115,10 +114,10 @@ func watch(ctx context.Context, c *invocation, o watchOptions) error {
 		case err != nil && (len(c.args) == 0 || errors.As(err, &apiErr) && apiErr.Status < 500 && apiErr.Status != 429):
 			return err // retrying would not help, or there is no command to run
 		case err != nil:
-			fmt.Fprintf(c.stderr, "Watch: %v; retrying\n", err)
+			c.stderr.printf("Watch: %v; retrying\n", err)
 			continue
 		case len(c.args) == 0:
-			return printJSON(c.stdout, v.content)
+			return c.stdout.json(v.content)
 		}
 		if err := o.runHandler(ctx, c, v); err != nil && ctx.Err() == nil {
 			return fmt.Errorf("the command failed: %w", err)
@@ -149,7 +148,7 @@ func (o watchOptions) states(ctx context.Context, read stateReader) iter.Seq2[wa
 	}
 	return func(yield func(watchState, error) bool) {
 		last := "" // ID of the last event yielded
-		for v, err := range client.Watch(ctx, o.queryOptions, query) {
+		for v, err := range client.Watch(ctx, client.QueryOptions{Filter: o.filter}, query) {
 			if events, ok := v.([]api.UserEvent); ok && err == nil {
 				// If last is not in the list, i is -1 and all events are new.
 				i := slices.IndexFunc(events, func(e api.UserEvent) bool { return e.ID == last })
@@ -178,7 +177,7 @@ func (o watchOptions) runHandler(ctx context.Context, c *invocation, s watchStat
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Env = append(os.Environ(), "CONSUL_INDEX="+strconv.FormatUint(s.index, 10))
 	cmd.Stdin = bytes.NewReader(b)
-	cmd.Stdout, cmd.Stderr = c.stdout, c.stderr
+	cmd.Stdout, cmd.Stderr = c.stdout.raw, c.stderr.raw
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = childGracePeriod
 	defer reapOrphans()
@@ -237,12 +236,8 @@ func (o watchOptions) checksReader(c *client.Client) (stateReader, error) {
 			return c.Health.Checks(ctx, o.service, q)
 		}), nil
 	}
-	state := o.state
-	if state == "" {
-		state = "any"
-	}
 	return asStateReader(func(ctx context.Context, q client.QueryOptions) ([]api.Check, client.QueryMeta, error) {
-		return c.Health.State(ctx, state, q)
+		return c.Health.State(ctx, cmp.Or(o.state, "any"), q)
 	}), nil
 }
 
