@@ -37,7 +37,7 @@ func (a *Agent) buildAccess() error {
 		return nil
 	}
 	guardCfg.Store, guardCfg.IsLeader = a.server.driver, func() bool { return a.server.driver.core.Status().Leading }
-	guardCfg.Send = func(r *http.Request) (*http.Response, error) { return a.server.datacenters.Do(c.Primary, r) }
+	guardCfg.Send = func(r *http.Request) (*http.Response, error) { return a.server.federation.Do(c.Primary, r) }
 	if c.Secure {
 		guardCfg.SaveBootstrapToken = a.saveBootstrapToken
 	}

@@ -115,7 +115,7 @@ func (a *Agent) role() role {
 }
 
 // inWAN reports whether the agent is a server with a WAN gossip pool.
-func (a *Agent) inWAN() bool { return a.server != nil && a.server.wan != nil }
+func (a *Agent) inWAN() bool { return a.server != nil && a.server.federation.Pool != nil }
 
 // Start starts an agent, which runs until Stop is called. On failure, Start releases
 // everything it acquired and returns an error that says how to fix the problem.
@@ -241,8 +241,8 @@ func (a *Agent) newAPI(ctx context.Context) *api.API {
 		c.MetricsHost, _ = os.Hostname()
 	}
 	if a.server != nil {
-		c.Store, c.Datacenters, c.Elsewhere = refusingStore{a.server.driver, a.aclRefusal}, a.server.datacenters, a.server.failoverTargets
-		c.AskDatacenter = a.server.datacenters.Do
+		c.Store, c.Datacenters, c.Elsewhere = refusingStore{a.server.driver, a.aclRefusal}, a.server.federation, a.server.failoverTargets
+		c.AskDatacenter = a.server.federation.Do
 	} else {
 		c.Forward, c.ServersLostAt = a.client.servers.Proxy(), a.client.servers.LostAt
 	}
@@ -283,7 +283,7 @@ func (a *Agent) Leave(ctx context.Context) error {
 	if a.inWAN() {
 		var wanLeave sync.WaitGroup
 		wanLeave.Go(func() {
-			if err := a.server.wan.Leave(ctx); err != nil {
+			if err := a.server.federation.Pool.Leave(ctx); err != nil {
 				a.log.Warn("agent: cannot announce the leave; other datacenters will consider this server failed", "pool", "wan", "error", err)
 			}
 		})

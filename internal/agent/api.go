@@ -33,7 +33,7 @@ func (a agentAPI) Members(wan bool) []api.Member {
 	case !wan:
 		ms = a.lan.Members()
 	case a.inWAN(): // otherwise the list is empty, as in Consul
-		ms = a.server.datacenters.withAbsentServers(a.server.wan.Members())
+		ms = a.server.federation.Members()
 	}
 	out := make([]api.Member, len(ms))
 	for i, m := range ms {
@@ -54,53 +54,31 @@ func apiMember(m swim.Member) api.Member {
 		tags[agenttags.TagBuild] = build + ":"
 	}
 	return api.Member{
-		Name: m.Name, Addr: m.Addr.Addr().String(), Port: m.Addr.Port(), Tags: tags, Status: apiMemberStatus(m.State),
+		Name: m.Name, Addr: m.Addr.Addr().String(), Port: m.Addr.Port(), Tags: tags, Status: telemetry.MemberStatus(m.State),
 		ProtocolMin: m.Protocols.Min, ProtocolMax: m.Protocols.Max, ProtocolCur: swim.MinProtocol,
 		DelegateMin: 2, DelegateMax: 5, DelegateCur: 4,
 	}
 }
 
-func apiMemberStatus(s swim.State) api.MemberStatus {
-	switch s {
-	case swim.Left:
-		return api.MemberLeft
-	case swim.Dead:
-		return api.MemberFailed
-	}
-	return api.MemberAlive // a suspected member still counts as alive
-}
-
-// errNoWAN must keep its prefix, which clients match on.
-var errNoWAN = errors.New("WAN Federation is disabled: ports.serf_wan is -1 on this server")
-
-// checkWAN returns an error if this agent is not in the WAN pool.
-func (a agentAPI) checkWAN() error {
-	switch {
-	case a.inWAN():
-		return nil
-	case a.cfg.Server.Enabled:
-		return errNoWAN
-	}
-	return errors.New("only servers are in the WAN pool, and this agent is a client; use -http-addr to select a server")
-}
+var errClientWAN = errors.New("only servers are in the WAN pool, and this agent is a client; use -http-addr to select a server")
 
 // Join implements api.Pool.
 func (a agentAPI) Join(ctx context.Context, addr string, wan bool) error {
 	if !wan {
 		return a.lan.JoinOne(ctx, addr)
 	}
-	if err := a.checkWAN(); err != nil {
-		return err
+	if a.server == nil {
+		return errClientWAN
 	}
-	return a.server.federation.join(context.WithoutCancel(ctx), addr)
+	return a.server.federation.Join(context.WithoutCancel(ctx), addr)
 }
 
 // LeaveWAN implements api.WANPool.
 func (a agentAPI) LeaveWAN(ctx context.Context) error {
-	if err := a.checkWAN(); err != nil {
-		return err
+	if a.server == nil {
+		return errClientWAN
 	}
-	return a.server.federation.leave(context.WithoutCancel(ctx))
+	return a.server.federation.Leave(context.WithoutCancel(ctx))
 }
 
 // Leave implements api.Pool. It runs to completion even if the client disconnects,

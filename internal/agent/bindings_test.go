@@ -122,7 +122,7 @@ func TestDuplicateClusterNeverReceivesRequests(t *testing.T) {
 	outages := map[string]func(m *multiDC){
 		"down":   func(m *multiDC) { m.kill(2) },
 		"reaped": func(m *multiDC) { m.kill(2); time.Sleep(8 * time.Minute) },
-		"left":   func(m *multiDC) { m.must(m.agents[2].server.wan.Leave(context.Background())); m.kill(2) },
+		"left":   func(m *multiDC) { m.must(m.agents[2].server.federation.Pool.Leave(context.Background())); m.kill(2) },
 	}
 	duplicates := map[string]struct {
 		n    int
@@ -231,7 +231,7 @@ func TestAcceptRequiresChoiceAmongCandidates(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		m.expectResponse(1, "PUT", acceptDC2, "Select one with -cluster")
 		m.expectResponse(3, "PUT", acceptDC2, "cannot accept itself")
-		m.expectResponse(1, "PUT", acceptDC2+"?cluster="+formatClusterID(m.agents[4].server.datacenters.Self().Cluster), `200 `)
+		m.expectResponse(1, "PUT", acceptDC2+"?cluster="+fmt.Sprintf("%x", uint64(m.agents[4].server.federation.Self().Cluster)), `200 `)
 		m.expectResponse(1, "PUT", "/v1/kv/new?dc=dc2", "200 true")
 		m.expectResponse(4, "GET", "/v1/kv/new", "200 ")
 	})

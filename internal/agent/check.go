@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"praetor/internal/agent/config"
+	"praetor/internal/agent/federation"
 	"praetor/internal/agent/gossip"
 	"praetor/internal/datadir"
 )
@@ -72,7 +73,7 @@ func Check(cfg *config.Config, log *slog.Logger) (err error) {
 		}
 	}
 	if err = a.prepare(); err == nil && cfg.Server.Enabled && cfg.Ports.SerfWAN > 0 {
-		_, err = a.gossipGuard.NewTwin(a.encryptionConfig(labelWAN), log)
+		_, err = a.gossipGuard.NewTwin(a.encryptionConfig(federation.Label), log)
 	}
 	return err
 }

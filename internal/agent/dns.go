@@ -133,26 +133,10 @@ func (p *dnsPermissions) fingerprint(ctx context.Context) (_ string, current boo
 // failoverTargets returns the other datacenters that a prepared query on this server
 // can fail over to, along with a function that queries them.
 func (a *serverAgent) failoverTargets(ctx context.Context) catalog.Elsewhere {
-	names, incomplete := a.datacenters.othersByDistance()
+	names, incomplete := a.federation.OthersByDistance()
 	e := a.lookups.Elsewhere(ctx, names)
 	e.Incomplete = incomplete
 	return e
-}
-
-// distanceRefreshInterval is how often a server re-sorts the other datacenters by
-// distance for prepared query failover. Distances can change even when membership does
-// not.
-const distanceRefreshInterval = time.Minute
-
-func (a *serverAgent) refreshDistances(ctx context.Context) {
-	for ctx.Err() == nil {
-		// Names re-sorts the datacenters as a side effect.
-		a.datacenters.Names()
-		select {
-		case <-time.After(distanceRefreshInterval):
-		case <-ctx.Done():
-		}
-	}
 }
 
 // seconds converts an SOA field, which is configured in seconds, to a duration.

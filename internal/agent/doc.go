@@ -43,8 +43,7 @@
 //     it from the user checks the source address: httpaccess.go.
 //   - The cluster's security mode: security.go. The files: package datadir.
 //   - TLS and access to the server port: package trust. Certificates: package pki.
-//   - The WAN pool, which connects datacenters: gossippools.go. How a datacenter's
-//     servers join or leave it together: federation.go. DNS lookups in other
+//   - The WAN pool and the list of datacenters: package federation. DNS lookups in other
 //     datacenters and prepared query failover: package lookup.
 //
 // Sockets, name resolution, random numbers and the file system come from [Options],

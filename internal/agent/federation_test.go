@@ -52,7 +52,7 @@ func (w *wanFixture) waitForMembers(a agentAPI, want string) {
 	}()
 	eventually(w.t, fmt.Sprintf("%s sees %s", a.cfg.Node.Name, want), func() bool {
 		got = nil
-		for _, m := range a.server.wan.Members() {
+		for _, m := range a.server.federation.Pool.Members() {
 			if m.State == swim.Alive {
 				got = append(got, m.Name)
 			}
@@ -109,7 +109,7 @@ func TestClustersWithSameNameCannotJoin(t *testing.T) {
 	defer func() { s1.Stop(); s9.Stop() }()
 	for _, a := range []agentAPI{s1, s9} {
 		eventually(t, "the tags include the cluster ID", func() bool {
-			m := a.server.wan.Members()[0]
+			m := a.server.federation.Pool.Members()[0]
 			return m.Tags["cluster"] != "0"
 		})
 	}

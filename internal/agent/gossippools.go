@@ -6,12 +6,16 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strconv"
 	"time"
 
+	"praetor/internal/agent/federation"
 	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/loop"
+	"praetor/internal/agenttags"
 	"praetor/internal/datadir"
 	"praetor/internal/iopolicy/join"
+	"praetor/raft"
 	"praetor/swim"
 )
 
@@ -29,82 +33,42 @@ func (a *Agent) newLAN(c loop.Clock, core *swim.Pool, port *gossip.Port) *gossip
 	return gossip.NewPool(c, core, port, a.joinConfig(datadir.MembersLAN, a.cfg.Ports.SerfLAN, a.cfg.Join.LAN), events, a.log)
 }
 
-// buildWAN creates the server's WAN gossip pool, unless the WAN port is disabled.
-func (a *serverAgent) buildWAN(c loop.Clock, port *gossip.Port) error {
-	if port == nil {
-		return nil
-	}
-	generation := a.readGeneration()
-	core, err := a.newWANCore(c.Now(), hasLeftWAN(generation), port.Guard)
-	if err != nil {
-		return err
-	}
-	if hasLeftWAN(generation) {
-		a.log.Info("agent: this datacenter has left the WAN pool; run 'praetor join -wan ADDRESS' to rejoin", "pool", "wan")
-	}
-	joinCfg := a.joinConfig(datadir.MembersWAN, a.cfg.Ports.SerfWAN, a.cfg.Join.WAN)
-	joinCfg.MaxInterval = a.cfg.Join.IntervalWAN
-	joinCfg.MaxAttempts = 0 // a datacenter works without the others
-	f := &federation{serverAgent: a, changed: make(chan struct{}, 1), generation: generation}
-	f.left.Store(hasLeftWAN(generation))
-	if a.datacenters.binder, err = a.newBinder(hasLeftWAN(generation)); err != nil {
-		return err
-	}
-	events := gossip.Events{
-		OnChange: func(ms []swim.Member) {
-			a.datacenters.onMembersChanged(ms)
-			a.datacenters.binder.requestRound()
-			f.notifyChanged()
+// newFederation connects the server to other datacenters. port is nil if the WAN port is
+// disabled.
+func (a *serverAgent) newFederation(ctx context.Context, c loop.Clock, port *gossip.Port) (*federation.Federation, error) {
+	d := a.driver
+	return federation.New(ctx, federation.Options{
+		Config: a.cfg, NodeID: a.nodeID, Data: a.data, Clock: c, Log: a.log,
+		Port: port, Join: a.joinConfig(datadir.MembersWAN, a.cfg.Ports.SerfWAN, a.cfg.Join.WAN),
+		Tags: a.wanTags, Refuse: cidrFilter("serf_wan_allowed_cidrs", a.cfg.Join.AllowedWAN),
+		DialLAN: a.dialer(a.trust.HandshakeLAN), DialWAN: a.dialer(a.trust.HandshakeWAN),
+		LAN: a.lan, Status: d.core.Status,
+		Announce: func(ctx context.Context, generation uint64) {
+			d.Post(ctx, func(now time.Duration) { d.core.SetTags(now, a.neighborTags(generation)) })
 		},
-		OnConflict: a.datacenters.binder.onConflict,
-	}
-	a.wan = gossip.NewPool(c, core, port, joinCfg, events, a.log.With("pool", "wan"))
-	a.datacenters.pool, a.federation = a.wan, f
-	return nil
+		SetRemoteEpoch: func(e raft.Epoch) { d.TryPost(func(time.Duration) { d.core.SetRemoteEpoch(e) }) },
+	})
 }
 
-// Gossip labels for the server-only pools. labelWAN identifies the WAN pool, and
-// labelLeft prefixes the label of the private pool of a datacenter that has left it. A
-// LAN pool's label is the datacenter's name.
-const (
-	labelWAN  = "*wan*"
-	labelLeft = "*"
-)
-
-// newWANCore creates the SWIM core for the WAN pool or, if left is true, for this
-// datacenter's private pool.
-func (a *serverAgent) newWANCore(now time.Duration, left bool, guard *gossip.Guard) (*swim.Pool, error) {
-	cfg := swim.DefaultWAN()
-	a.cfg.GossipWAN.Apply(&cfg)
-	cfg.Name, cfg.ID, cfg.Rand = a.cfg.Node.Name+"."+a.cfg.Node.Datacenter, a.nodeID, a.opts.Rand.NewRand()
-	cfg.Label = labelWAN
-	if left {
-		cfg.Label = labelLeft + a.cfg.Node.Datacenter
+// neighborTags returns the gossip tags that the other servers of this datacenter need.
+func (a *serverAgent) neighborTags(generation uint64) map[string]string {
+	tags := a.withTLSTag(map[string]string{})
+	agenttags.SetSecurityTags(tags, a.securitySettings())
+	if a.cfg.Ports.SerfWAN <= 0 {
+		return tags
 	}
-	cfg.Addr = netip.AddrPortFrom(a.cfg.Addresses.AdvertiseWAN, uint16(a.cfg.Ports.SerfWAN))
-	cfg.PacketSize = guard.MaxPlaintext(cfg.PacketSize)
-	cfg.Tags = a.wanTags()
-	cfg.ReapAfter = a.cfg.Join.ReapAfterWAN
-	cfg.Refuse = func(joining, members []swim.Member) error {
-		return a.datacenters.binder.checkAdmission(joining, members)
+	tags[agenttags.TagPortWAN] = strconv.Itoa(a.cfg.Ports.SerfWAN)
+	if generation > 0 {
+		tags[agenttags.TagWANToggles] = strconv.FormatUint(generation, 10)
 	}
-	if checkCIDRs := cidrFilter("serf_wan_allowed_cidrs", a.cfg.Join.AllowedWAN); checkCIDRs != nil {
-		cfg.Refuse = func(joining, members []swim.Member) error {
-			if err := checkCIDRs(joining, members); err != nil {
-				return err
-			}
-			return a.datacenters.binder.checkAdmission(joining, members)
-		}
-	}
-	return swim.New(now, cfg)
+	return tags
 }
 
-// serveWAN starts the WAN pool's goroutines, which run until ctx is canceled.
-func (a *serverAgent) serveWAN(ctx context.Context) {
-	a.spawn(func() { a.wan.Loop.Run(ctx) })
-	a.spawn(func() { a.wan.Run(ctx) })
-	a.spawn(func() { a.federation.run(ctx) })
-	a.spawn(func() { a.datacenters.binder.run(ctx) })
+// wanTags returns the tags that the servers of all datacenters need.
+func (a *serverAgent) wanTags() map[string]string {
+	tags := agenttags.ServerTags(a.cfg.Node.Datacenter, a.opts.Version, a.cfg.Ports.Server)
+	a.driver.core.Status().Identity.SetTags(tags)
+	return a.withTLSTag(tags)
 }
 
 func (a *Agent) gossipConfig() swim.Config {
@@ -141,7 +105,7 @@ func (a *Agent) encryptionConfig(label string) gossip.Encryption {
 		Label: label, Key: a.cfg.Encrypt.Key, Dir: a.data, File: datadir.KeyringLAN, HistoryFile: datadir.RemovedKeysLAN, Rand: a.opts.Rand,
 		SendPlaintext: !a.cfg.Encrypt.VerifyOutgoing, AcceptPlaintext: !a.cfg.Encrypt.VerifyIncoming,
 	}
-	if label == labelWAN {
+	if label == federation.Label {
 		e.File, e.HistoryFile = datadir.KeyringWAN, datadir.RemovedKeysWAN
 	}
 	if a.cfg.Encrypt.NoKeyringFile {
@@ -174,7 +138,7 @@ func (a *Agent) onMembersChanged(ms []swim.Member) {
 		a.client.servers.SetMembers(ms)
 	}
 	if a.inWAN() {
-		a.server.federation.notifyChanged()
+		a.server.federation.NotifyChanged()
 	}
 	if a.services != nil {
 		a.services.SetClusterSize(len(a.lan.Members()))
@@ -212,9 +176,9 @@ func (a *Agent) forceLeave(ctx context.Context, name string, prune bool) error {
 	switch {
 	case !a.inWAN():
 	case err == nil:
-		_ = a.server.wan.ForceLeave(ctx, name+"."+a.cfg.Node.Datacenter, prune) // ignore the error: most members are not in this pool
+		_ = a.server.federation.Pool.ForceLeave(ctx, name+"."+a.cfg.Node.Datacenter, prune) // ignore the error: most members are not in this pool
 	case errors.Is(err, swim.ErrNoMember):
-		if err = a.server.wan.ForceLeave(ctx, name, prune); a.server.datacenters.binder.forget(name) {
+		if err = a.server.federation.Pool.ForceLeave(ctx, name, prune); a.server.federation.Forget(name) {
 			return nil
 		}
 	}

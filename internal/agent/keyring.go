@@ -9,6 +9,7 @@ import (
 
 	"praetor/api"
 	"praetor/internal/agent/gossip"
+	"praetor/internal/lib/panics"
 	"praetor/swim"
 	"praetor/swim/keyring"
 )
@@ -49,7 +50,7 @@ func (a agentAPI) keyPools(localOnly bool) []keyPool {
 	}
 	pools := []keyPool{newKeyPool(a.lan, false)}
 	if a.inWAN() && !localOnly {
-		pools = append(pools, newKeyPool(a.server.wan, true))
+		pools = append(pools, newKeyPool(a.server.federation.Pool, true))
 	}
 	return pools
 }
@@ -118,24 +119,25 @@ func (a agentAPI) queryAll(ctx context.Context, p keyPool, req keyring.Request) 
 		wg.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			responses[i] = keyResponse{m.Name, a.queryMember(ctx, p, m, req)}
+			reply, err := a.queryMember(ctx, p, m, req)
+			if err != nil {
+				reply = keyring.Reply{Err: "no response: " + err.Error()}
+			}
+			responses[i] = keyResponse{m.Name, reply}
 		})
 	}
 	wg.Wait()
 	return responses
 }
 
-func (a agentAPI) queryMember(ctx context.Context, p keyPool, m swim.Member, req keyring.Request) keyring.Reply {
+func (a agentAPI) queryMember(ctx context.Context, p keyPool, m swim.Member, req keyring.Request) (_ keyring.Reply, err error) {
+	defer panics.Recover(a.log, &err)
 	if m.ID == a.nodeID {
-		return p.guard.Do(req)
+		return p.guard.Do(req), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, keyringTimeout)
 	defer cancel()
-	reply, err := p.guard.SendRequest(ctx, a.opts.Network, m.Addr, req)
-	if err != nil {
-		reply = keyring.Reply{Err: "no response: " + err.Error()}
-	}
-	return reply
+	return p.guard.SendRequest(ctx, a.opts.Network, m.Addr, req)
 }
 
 // tally aggregates the members' responses.

@@ -17,6 +17,7 @@ import (
 
 	"praetor/api"
 	"praetor/internal/agent/config"
+	"praetor/internal/agent/federation"
 	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/limit"
 	"praetor/internal/lib/gather"
@@ -59,7 +60,7 @@ func (ls *listeners) open(a *Agent) (err error) {
 		return listenError("gossip", addr, "-serf-lan-port", err)
 	}
 	if a.cfg.Server.Enabled && a.cfg.Ports.SerfWAN > 0 {
-		guard, err := a.gossipGuard.NewTwin(a.encryptionConfig(labelWAN), a.log)
+		guard, err := a.gossipGuard.NewTwin(a.encryptionConfig(federation.Label), a.log)
 		if err != nil {
 			return err
 		}

@@ -156,9 +156,7 @@ func (a *serverAgent) renamePeersFile(outcome server.RecoveryOutcome) {
 	if err := a.data.Rename(datadir.Peers, to); err != nil {
 		a.log.Error("agent: remove "+a.data.Path(datadir.Peers)+", or the next start will attempt another recovery", "error", err)
 	}
-	if a.datacenters != nil && a.datacenters.binder != nil {
-		a.datacenters.binder.requestRound() // announces the new epoch to other datacenters
-	}
+	a.federation.RequestRound() // announces the new epoch to other datacenters
 }
 
 // recordDivergence writes datadir.Diverged if err is raft.ErrDiverged. While that file

@@ -107,7 +107,7 @@ func (a *Agent) reload(ctx context.Context, automatic bool) (report []string, er
 func (a *Agent) applyConfig(ctx context.Context, next *config.Config) (definitionErrs []error, err error) {
 	errs := []error{a.tokens.Configure(next.ACL.Tokens)}
 	if a.server != nil {
-		a.server.refreshTags(ctx)
+		a.server.federation.Announce(ctx)
 		errs = append(errs, a.server.driver.Call(ctx, func(time.Duration) {
 			if err := a.server.driver.core.Tune(reloadableConfig(next.Raft)); err != nil {
 				a.log.Error("agent: cannot apply the new Raft settings; keeping the previous ones", "error", err)

@@ -36,7 +36,7 @@ func (a agentAPI) Metrics() api.Metrics {
 	gauge("consul.monitor.listeners", float64(len(a.logStream.Listeners())))
 	addPoolMetrics(&m, a.lan, "lan")
 	if a.inWAN() {
-		addPoolMetrics(&m, a.server.wan, "wan")
+		addPoolMetrics(&m, a.server.federation.Pool, "wan")
 	}
 	for i, s := range a.dns {
 		labels := map[string]string{"address": a.cfg.DNSListen()[i].String()}
@@ -50,7 +50,7 @@ func (a agentAPI) Metrics() api.Metrics {
 		return m
 	}
 	a.addClusterMetrics(&m)
-	gauge("consul.datacenters", float64(len(a.server.datacenters.Names())))
+	gauge("consul.datacenters", float64(len(a.server.federation.Names())))
 	st := a.server.driver.core.Status()
 	gauge("consul.raft.term", float64(st.Term))
 	gauge("consul.raft.commit_index", float64(st.Commit))
@@ -63,7 +63,7 @@ func (a agentAPI) Metrics() api.Metrics {
 	gauge("consul.session_ttl.active", float64(kv.NumSessions()))
 	gauge("consul.kvs.tombstones", float64(kv.Tombstones()))
 	a.server.driver.metrics.Report(&m)
-	a.server.datacenters.addMetrics(&m)
+	a.server.federation.AddMetrics(&m)
 	return m
 }
 
@@ -157,14 +157,14 @@ func (a agentAPI) stats() map[string]map[string]string {
 	}
 	sections["consul"]["bootstrap"] = strconv.FormatBool(a.cfg.Server.BootstrapExpect == 1)
 	if a.inWAN() {
-		sections["serf_wan"] = poolStats(a.server.wan)
-		sections["serf_wan"]["datacenter_left"] = strconv.FormatBool(a.server.federation.left.Load()) // set by 'praetor leave -wan'
+		sections["serf_wan"] = poolStats(a.server.federation.Pool)
+		sections["serf_wan"]["datacenter_left"] = strconv.FormatBool(a.server.federation.HasLeft()) // set by 'praetor leave -wan'
 	}
 	st := a.server.driver.core.Status()
 	sections["consul"]["leader"] = strconv.FormatBool(st.Leading)
 	sections["consul"]["leader_addr"] = st.Address
-	sections["consul"]["known_datacenters"] = strconv.Itoa(len(a.server.datacenters.Names()))
-	sections["wan_requests"] = a.server.datacenters.requestStats()
+	sections["consul"]["known_datacenters"] = strconv.Itoa(len(a.server.federation.Names()))
+	sections["wan_requests"] = a.server.federation.RequestStats()
 	sections["raft"] = map[string]string{
 		"state": raftState(st.Role), "term": fmt.Sprint(st.Term), "applied_index": fmt.Sprint(st.Applied),
 		"commit_index": fmt.Sprint(st.Commit), "last_log_index": fmt.Sprint(st.Last),

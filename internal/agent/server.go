@@ -11,7 +11,7 @@ import (
 
 	"praetor/dns"
 	"praetor/internal/agent/config"
-	"praetor/internal/agent/gossip"
+	"praetor/internal/agent/federation"
 	"praetor/internal/agent/limit"
 	"praetor/internal/agent/loop"
 	"praetor/internal/agent/telemetry"
@@ -28,30 +28,18 @@ import (
 // state and the connections to other datacenters.
 type serverAgent struct {
 	*Agent
-	driver      *driver
-	datacenters *datacenters
-	wal         *wal.WAL     // nil if the state is kept only in memory
-	wan         *gossip.Pool // nil if the WAN port is disabled
-	federation  *federation  // nil if wan is nil
-}
-
-func (a *serverAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners) error {
-	if err := a.buildServer(ctx, c, ls); err != nil {
-		return err
-	}
-	return a.buildWAN(c, ls.wan)
+	driver     *driver
+	federation *federation.Federation
+	wal        *wal.WAL // nil if the state is kept only in memory
 }
 
 func (a *serverAgent) serveRole(ctx context.Context, ls *listeners) {
-	if a.wan != nil {
-		a.serveWAN(ctx)
-		a.spawn(func() { a.refreshDistances(ctx) })
-	}
+	a.spawn(func() { a.federation.Run(ctx) })
 	a.serveServerPort(ctx, ls.server)
 }
 
-// buildServer opens the log and creates the core and the driver of a server.
-func (a *serverAgent) buildServer(ctx context.Context, c loop.Clock, ls *listeners) error {
+// buildRole opens the log and creates the core, the driver and the federation of a server.
+func (a *serverAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners) error {
 	core, err := a.newServer(c.Now())
 	if err != nil {
 		return err
@@ -60,7 +48,6 @@ func (a *serverAgent) buildServer(ctx context.Context, c loop.Clock, ls *listene
 	d := newDriver(core, a.lan, func(err error) { a.fail(a.recordDivergence(err)) }, a.log)
 	d.onRecoveryDone, d.onSecurity = a.renamePeersFile, a.enforce
 	a.driver = d
-	a.datacenters = a.newDatacenters(ctx)
 	a.cluster = localCluster{&dns.Snapshot{State: d.catalog, Datacenter: a.cfg.Node.Datacenter, Elsewhere: a.failoverTargets}, d}
 	d.links = transport.NewLinks(ctx, a.dialer(a.trust.HandshakeLAN), raft.NodeID(a.nodeID),
 		func(m server.PeerMessage) {
@@ -75,7 +62,8 @@ func (a *serverAgent) buildServer(ctx context.Context, c loop.Clock, ls *listene
 				a.fail(fmt.Errorf("cannot write the Raft log, so this server can no longer guarantee durability: %w", err))
 			})
 	}
-	return nil
+	a.federation, err = a.newFederation(ctx, c, ls.wan)
+	return err
 }
 
 // serveServerPort serves other servers, and agents that forward requests, until ctx is
@@ -97,10 +85,10 @@ func (a *serverAgent) serveServerPort(ctx context.Context, l net.Listener) {
 	if a.aclGuard == nil {
 		handler = transport.WithoutACLs(a.aclRefusal, handler)
 	}
-	handler = transport.RequireOwnCluster(a.driver.core.Status, a.datacenters.RequireAcceptedCluster(handler))
+	handler = transport.RequireOwnCluster(a.driver.core.Status, a.federation.RequireAcceptedCluster(handler))
 	port := transport.NewPort(l, limit.SystemFiles().ServerPortConns(transport.MaxAgentConns+transport.ReservedConns), handler, a.driver.receive, a.log)
 	port.SetGate(a.trust)
-	a.datacenters.binder.serve(port)
+	a.federation.Serve(port)
 	a.spawn(func() { port.Run(ctx) })
 	a.spawn(func() { a.reportWaiting(ctx) })
 	a.spawn(func() { a.reportQuorum(ctx) })
@@ -165,7 +153,7 @@ func (a *serverAgent) serverConfig() server.Config {
 	return server.Config{
 		ID: raft.NodeID(a.nodeID), Name: a.cfg.Node.Name, Datacenter: a.cfg.Node.Datacenter,
 		Addr: a.serverAddr(), DataDir: a.data.Path(datadir.Root), Security: a.enforcer.current.Load().Record,
-		Build: a.opts.Version, Tags: a.neighborTags(a.readGeneration()),
+		Build: a.opts.Version, Tags: a.neighborTags(federation.StoredGeneration(a.data)),
 		Bootstrap: a.cfg.Server.BootstrapExpect == 1, Expect: a.expectedServers(), HoldBootstrap: a.hasJoinTargets(),
 		Raft: raftCfg, Gossip: a.gossipConfig(),
 		DiscoveryTimeout: 3 * join.StaggerDelay, // long enough to skip two unresponsive join targets

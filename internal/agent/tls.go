@@ -1,13 +1,11 @@
 package agent
 
 import (
-	"slices"
 	"time"
 
 	"praetor/api"
 	"praetor/internal/agent/transport"
 	"praetor/internal/agent/trust"
-	"praetor/internal/wan"
 	"praetor/swim"
 	"praetor/swim/keyring"
 )
@@ -22,13 +20,13 @@ func (a *Agent) newTrust() (*trust.Policy, error) {
 			if !a.inWAN() {
 				return nil
 			}
-			return a.server.wan.Guard.Keys()
+			return a.server.federation.Pool.Guard.Keys()
 		},
 		Members: func() []swim.Member {
 			if !a.inWAN() {
 				return nil
 			}
-			return slices.Concat(a.server.wan.Members(), a.server.datacenters.selectMembers((*wan.Directory).ServersOutsidePool))
+			return a.server.federation.KnownServers()
 		},
 	}
 	return trust.New(a.cfg, lan, wanPool, a.log)

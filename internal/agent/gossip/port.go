@@ -12,6 +12,7 @@ import (
 
 	"praetor/internal/agent/limit"
 	"praetor/internal/lib/network"
+	"praetor/internal/lib/panics"
 	"praetor/internal/lib/wire"
 	"praetor/swim"
 	"praetor/swim/keyring"
@@ -132,6 +133,7 @@ func (port *Port) serve(ctx context.Context, c net.Conn) {
 		return
 	}
 	if kind, sealed := keyring.IsSealed(b); sealed && kind == keyring.Control {
+		defer panics.Recover(port.log, nil) // the peer sees the connection close without a reply
 		port.Guard.serveKeyringRPC(c, b)
 		return
 	}

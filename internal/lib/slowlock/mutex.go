@@ -1,4 +1,5 @@
-// Package slowlock provides a mutex that may be held while blocking.
+// Package slowlock provides what code that waits for a long time needs: a mutex that
+// may be held while blocking, and a sleep that can be canceled.
 package slowlock
 
 import "sync"

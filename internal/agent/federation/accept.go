@@ -1,6 +1,7 @@
-package agent
+package federation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,10 +12,11 @@ import (
 
 	"praetor/api"
 	"praetor/internal/agenttags"
+	"praetor/internal/lib/panics"
 	"praetor/internal/wan"
 )
 
-var _ api.DatacenterBindings = (*datacenters)(nil)
+var _ api.DatacenterBindings = (*Federation)(nil)
 
 // datacenterListTimeout is how long a request for the datacenter list waits for this server to
 // join the WAN pool.
@@ -24,24 +26,24 @@ const datacenterListTimeout = 2 * time.Second
 // names of all datacenters. After a timeout, it fails only if there is evidence that
 // other servers know of more datacenters, because a new datacenter must work before it
 // has contacted any other.
-func (d *datacenters) AwaitNames(ctx context.Context) error {
-	if d.Await(ctx, datacenterListTimeout, func(dir *wan.Directory) bool { return !dir.Joining }) {
+func (f *Federation) AwaitNames(ctx context.Context) error {
+	if f.Await(ctx, datacenterListTimeout, func(dir *wan.Directory) bool { return !dir.Joining }) {
 		return nil
 	}
-	if d.binder.needsFirstSync() || d.binder.hadPeers && len(d.pool.Members()) == 1 {
+	if f.needsFirstSync() || f.hadPeers && len(f.Pool.Members()) == 1 {
 		return errors.New("list datacenters: this server has not joined the WAN pool yet; retry, or use another server")
 	}
 	return nil
 }
 
 // Bindings implements api.DatacenterBindings.
-func (d *datacenters) Bindings(ctx context.Context) ([]api.DatacenterBinding, error) {
-	if d.binder == nil {
+func (f *Federation) Bindings(ctx context.Context) ([]api.DatacenterBinding, error) {
+	if f.Pool == nil {
 		return nil, errNoWAN
 	}
-	d.binder.collectBindings(ctx)
+	f.collectBindings(ctx)
 	all := []api.DatacenterBinding{}
-	d.View(func(dir *wan.Directory) {
+	f.View(func(dir *wan.Directory) {
 		for _, l := range dir.List() {
 			b := api.DatacenterBinding{Name: l.Name, DatacenterCluster: apiCluster(l.Identity, l.Servers), Candidates: []api.DatacenterCluster{}}
 			for _, candidate := range l.Candidates {
@@ -68,37 +70,39 @@ func apiCluster(id agenttags.Identity, servers []wan.Server) api.DatacenterClust
 // collectBindings gathers the bindings and candidates of all servers. A candidate is a
 // cluster that claims a datacenter name that is bound to another cluster. A second
 // round runs if the first one revealed peers that only other servers knew about.
-func (b *binder) collectBindings(ctx context.Context) {
+func (f *Federation) collectBindings(ctx context.Context) {
 	var before, after []wan.Peer
-	b.datacenters.View(func(d *wan.Directory) { before = d.Peers(true) })
-	b.runRound(ctx, true)
-	b.datacenters.View(func(d *wan.Directory) { after = d.Peers(true) })
+	f.View(func(d *wan.Directory) { before = d.Peers(true) })
+	f.runRound(ctx, true)
+	f.View(func(d *wan.Directory) { after = d.Peers(true) })
 	if slices.ContainsFunc(after, func(p wan.Peer) bool { return !slices.Contains(before, p) }) {
-		b.runRound(ctx, true)
+		f.runRound(ctx, true)
 	}
 }
 
 // Accept implements api.DatacenterBindings. It binds a datacenter name to a new
 // cluster, typically after that datacenter has been rebuilt.
-func (d *datacenters) Accept(ctx context.Context, name, cluster string) (r api.AcceptResult, err error) {
-	b := d.binder
+func (f *Federation) Accept(ctx context.Context, name, cluster string) (r api.AcceptResult, err error) {
 	switch {
-	case b == nil:
+	case f.Pool == nil:
 		return r, errNoWAN
-	case strings.EqualFold(name, b.cfg.Node.Datacenter):
+	case strings.EqualFold(name, f.opts.Config.Node.Datacenter):
 		return r, api.Invalidf("A datacenter cannot accept itself: send this request to a server outside %q", name)
-	case b.federation.left.Load():
+	case f.left.Load():
 		return r, api.Invalidf("This datacenter has left the WAN pool: use a server in another datacenter, or run 'praetor join -wan ADDRESS' first")
 	}
-	b.collectBindings(ctx)
+	f.collectBindings(ctx)
 	listing := wan.Listing{Binding: wan.Binding{Name: name}}
-	d.View(func(dir *wan.Directory) {
+	f.View(func(dir *wan.Directory) {
 		all := dir.List()
 		if i := slices.IndexFunc(all, func(listing wan.Listing) bool { return strings.EqualFold(listing.Name, name) }); i >= 0 {
 			listing = all[i]
 		}
 	})
-	running := d.runningServers(ctx, listing.Binding)
+	running, err := f.runningServers(ctx, listing.Binding)
+	if err != nil {
+		return r, err
+	}
 	chosen := wan.Candidate{Identity: listing.Identity, Servers: listing.Servers}
 	// If an operator has already accepted this cluster and it is running, the command
 	// is a repeat. It then changes nothing and only reports which servers still lack
@@ -107,9 +111,9 @@ func (d *datacenters) Accept(ctx context.Context, name, cluster string) (r api.A
 		if chosen, err = chooseCandidate(listing, cluster, running); err != nil {
 			return r, err
 		}
-		b.update(func(dir *wan.Directory) { dir.Accept(name, chosen, time.Now().UnixMilli()) })
+		f.update(func(dir *wan.Directory) { dir.Accept(name, chosen, time.Now().UnixMilli()) })
 	}
-	round := b.runRound(context.WithoutCancel(ctx), true)
+	round := f.runRound(context.WithoutCancel(ctx), true)
 	r = api.AcceptResult{DatacenterCluster: apiCluster(chosen.Identity, chosen.Servers), Unreached: []string{}}
 	for _, p := range append(round.unreachable, round.legacy...) {
 		// Skip the servers of the cluster that was just replaced.
@@ -118,10 +122,10 @@ func (d *datacenters) Accept(ctx context.Context, name, cluster string) (r api.A
 		}
 	}
 	slices.Sort(r.Unreached)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.storeErr != nil {
-		return r, fmt.Errorf("accept datacenter %q: the change is in effect, but this server cannot store it: %w", name, b.storeErr)
+	f.storeMu.Lock()
+	defer f.storeMu.Unlock()
+	if f.storeErr != nil {
+		return r, fmt.Errorf("accept datacenter %q: the change is in effect, but this server cannot store it: %w", name, f.storeErr)
 	}
 	return r, nil
 }
@@ -129,21 +133,23 @@ func (d *datacenters) Accept(ctx context.Context, name, cluster string) (r api.A
 // runningServers returns the servers of a bound cluster that respond to a direct probe.
 // Gossip is not reliable enough for this: it takes a minute to detect a failure, and
 // never detects one if a replacement with the same name and address acknowledges the
-// probes.
-func (d *datacenters) runningServers(ctx context.Context, b wan.Binding) []string {
+// probes. It fails if a probe panics, because that server may be running.
+func (f *Federation) runningServers(ctx context.Context, b wan.Binding) ([]string, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), exchangeTimeout)
 	defer cancel()
 	names := make([]string, len(b.Servers))
+	errs := make([]error, len(b.Servers))
 	var probes sync.WaitGroup
 	for i, s := range b.Servers {
 		probes.Go(func() {
-			if d.Ping(ctx, s.Addr, b.Identity) == nil {
+			defer panics.Recover(f.opts.Log, &errs[i])
+			if f.Ping(ctx, s.Addr, b.Identity) == nil {
 				names[i] = fmt.Sprintf("%s at %v", s.Name, s.Addr)
 			}
 		})
 	}
 	probes.Wait()
-	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" }), cmp.Or(errs...)
 }
 
 // chooseCandidate returns the candidate to accept, or an error that tells the operator

@@ -1,4 +1,4 @@
-package agent
+package federation
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"praetor/api"
+	"praetor/internal/agent/telemetry"
 	"praetor/internal/agenttags"
 	"praetor/swim"
 )
@@ -21,14 +22,14 @@ var errNoResponse = errors.New("no response")
 // Check implements api.Datacenters. WAN pool membership alone does not prove
 // connectivity: this server may know of another only through a third server, and gossip
 // does not exercise the server port.
-func (d *datacenters) Check(ctx context.Context) ([]api.ServerReach, error) {
-	if d.pool == nil {
+func (f *Federation) Check(ctx context.Context) ([]api.ServerReach, error) {
+	if f.Pool == nil {
 		return nil, errNoWAN
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, wanCheckTimeout, errNoResponse)
 	defer cancel()
-	others := slices.DeleteFunc(slices.Clone(d.pool.Members()), func(m swim.Member) bool {
-		return m.State.Gone() || m.Name == d.selfName
+	others := slices.DeleteFunc(slices.Clone(f.Pool.Members()), func(m swim.Member) bool {
+		return m.State.Gone() || m.Name == f.selfName()
 	})
 	servers := make([]api.ServerReach, len(others))
 	var checks sync.WaitGroup
@@ -36,7 +37,7 @@ func (d *datacenters) Check(ctx context.Context) ([]api.ServerReach, error) {
 		a := agenttags.ParseAgent(m)
 		serverAddr := a.Addr.String()
 		servers[i] = api.ServerReach{
-			Node: m.Name, Datacenter: a.Datacenter, Status: apiMemberStatus(m.State).String(),
+			Node: m.Name, Datacenter: a.Datacenter, Status: telemetry.MemberStatus(m.State).String(),
 			Paths: []api.Path{
 				{For: "gossip", Network: "udp", Address: m.Addr.String()},
 				{For: "gossip", Network: "tcp", Address: m.Addr.String()},
@@ -44,11 +45,11 @@ func (d *datacenters) Check(ctx context.Context) ([]api.ServerReach, error) {
 			},
 		}
 		for n, probe := range []func() error{
-			func() error { return d.pool.Ping(ctx, m.Name) },
-			func() error { return d.probeTCP(ctx, m.Addr.String()) },
-			func() error { return d.Ping(ctx, a.Addr, agenttags.Identity{}) },
+			func() error { return f.Pool.Ping(ctx, m.Name) },
+			func() error { return f.probeTCP(ctx, m.Addr.String()) },
+			func() error { return f.Ping(ctx, a.Addr, agenttags.Identity{}) },
 		} {
-			checks.Go(func() { checkPath(ctx, &servers[i].Paths[n], probe) })
+			checks.Go(func() { f.checkPath(ctx, &servers[i].Paths[n], probe) })
 		}
 	}
 	checks.Wait()
@@ -56,9 +57,9 @@ func (d *datacenters) Check(ctx context.Context) ([]api.ServerReach, error) {
 }
 
 // checkPath runs probe and records its latency or error in p.
-func checkPath(ctx context.Context, p *api.Path, probe func() error) {
+func (f *Federation) checkPath(ctx context.Context, p *api.Path, probe func() error) {
 	start := time.Now()
-	err := probe()
+	err := f.try(probe)
 	switch {
 	case err == nil:
 		p.Milliseconds = float64(time.Since(start).Microseconds()) / 1000
@@ -70,11 +71,10 @@ func checkPath(ctx context.Context, p *api.Path, probe func() error) {
 }
 
 // probeTCP opens a TCP connection to addr and closes it.
-func (d *datacenters) probeTCP(ctx context.Context, addr string) error {
-	c, err := d.network.DialContext(ctx, "tcp", addr)
+func (f *Federation) probeTCP(ctx context.Context, addr string) error {
+	c, err := f.opts.DialWAN.Network.DialContext(ctx, "tcp", addr)
 	if err != nil {
-		var op *net.OpError
-		if errors.As(err, &op) {
+		if op, ok := errors.AsType[*net.OpError](err); ok {
 			err = op.Err
 		}
 		return err

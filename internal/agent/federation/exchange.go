@@ -1,4 +1,4 @@
-package agent
+package federation
 
 import (
 	"context"
@@ -10,14 +10,15 @@ import (
 
 	"praetor/internal/agent/transport"
 	"praetor/internal/agenttags"
+	"praetor/internal/lib/slowlock"
 	"praetor/internal/wan"
 	"praetor/raft"
 )
 
-// run exchanges bindings in rounds until ctx is canceled.
-func (b *binder) run(ctx context.Context) {
-	for b.datacenters.Self().Cluster == 0 {
-		if !sleep(ctx, clusterPollInterval) {
+// runRounds exchanges bindings in rounds until ctx is canceled.
+func (f *Federation) runRounds(ctx context.Context) {
+	for f.Self().Cluster == 0 {
+		if !slowlock.Sleep(ctx, clusterPollInterval) {
 			return
 		}
 	}
@@ -25,10 +26,10 @@ func (b *binder) run(ctx context.Context) {
 	unboundSince := map[string]time.Time{}
 	for {
 		var unbound []string // read first, so that the round covers these names
-		b.datacenters.View(func(d *wan.Directory) { unbound = d.UnboundNames() })
-		r := b.runRound(ctx, false)
+		f.View(func(d *wan.Directory) { unbound = d.UnboundNames() })
+		r := f.runRound(ctx, false)
 		delay := roundInterval
-		b.update(func(d *wan.Directory) {
+		f.update(func(d *wan.Directory) {
 			for _, name := range unbound {
 				if unboundSince[name].IsZero() {
 					unboundSince[name] = time.Now()
@@ -39,26 +40,26 @@ func (b *binder) run(ctx context.Context) {
 			}
 			// contacted is true if this server knows another datacenter, or has reached
 			// all of its join targets and all local servers.
-			contacted := len(d.Names()) > 1 || b.targetsResponded.Load() && len(b.missingNeighbors()) == 0
+			contacted := len(d.Names()) > 1 || f.targetsResponded.Load() && len(f.missingNeighbors()) == 0
 			d.Joining = d.Joining && !r.neighborSynced && !(r.hasQuorum && contacted) && time.Since(start) < joinTimeout
 			// The +1 keeps the time positive, as ExpireAbsent requires.
-			d.ExpireAbsent(time.Since(start)+1, b.cfg.Join.ReapAfterWAN)
+			d.ExpireAbsent(time.Since(start)+1, f.opts.Config.Join.ReapAfterWAN)
 			if d.Joining {
 				delay = compareDelay
 			} else if len(r.unreachable)+len(d.UnboundNames())+len(d.AbsentServers()) > 0 {
 				delay = roundRetryDelay
 			}
 		})
-		b.ready.Store(true)
-		if time.Since(lastJoin) >= compareDelay && b.joinAbsent(ctx) { // a rejected join triggers another round
+		f.ready.Store(true)
+		if time.Since(lastJoin) >= compareDelay && f.joinAbsent(ctx) { // a rejected join triggers another round
 			lastJoin = time.Now()
 		}
 		select {
 		case <-time.After(delay):
-		case <-b.roundRequested:
+		case <-f.roundRequested:
 		case <-ctx.Done():
 		}
-		if !sleep(ctx, minRoundGap) {
+		if !slowlock.Sleep(ctx, minRoundGap) {
 			return
 		}
 	}
@@ -66,12 +67,12 @@ func (b *binder) run(ctx context.Context) {
 
 // joinAbsent starts joining the servers that are known only from bindings. It reports
 // whether there are any.
-func (b *binder) joinAbsent(ctx context.Context) bool {
-	absent := b.datacenters.selectMembers((*wan.Directory).AbsentServers)
+func (f *Federation) joinAbsent(ctx context.Context) bool {
+	absent := f.selectMembers((*wan.Directory).AbsentServers)
 	for _, m := range absent {
-		b.spawn(func() {
-			if err := b.wan.JoinOne(ctx, m.Addr.String()); err != nil {
-				b.log.Debug("agent: cannot join a remote server that is missing from the WAN pool", "pool", "wan", "member", m.Name, "error", err)
+		f.tasks.Go(func() {
+			if err := f.Pool.JoinOne(ctx, m.Addr.String()); err != nil {
+				f.opts.Log.Debug("agent: cannot join a remote server that is missing from the WAN pool", "pool", "wan", "member", m.Name, "error", err)
 			}
 		})
 	}
@@ -100,26 +101,36 @@ func (r roundResult) anyUnreachableExcept(name string) bool {
 
 // runRound exchanges bindings with all servers concurrently. If includeFailed is set,
 // it also contacts failed servers; see wan.Directory.Peers.
-func (b *binder) runRound(ctx context.Context, includeFailed bool) roundResult {
+func (f *Federation) runRound(ctx context.Context, includeFailed bool) roundResult {
 	r := roundResult{responded: map[string]bool{}}
-	if b.federation.left.Load() {
+	if f.left.Load() {
 		return r
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, exchangeTimeout, errNoResponse)
 	defer cancel()
 	var msg wan.Message
 	var peers []wan.Peer
-	b.datacenters.View(func(d *wan.Directory) { msg, peers = d.Message(), d.Peers(includeFailed) })
+	f.View(func(d *wan.Directory) { msg, peers = d.Message(), d.Peers(includeFailed) })
 	var exchanges sync.WaitGroup
-	responded := 0 // number of local servers that responded; guarded by b.mu, as is r
-	for _, n := range b.neighbors() {
+	responded := 0    // number of local servers that responded; guarded by f.storeMu, as is r
+	panicked := false // the result is incomplete, so no name may be bound; guarded by f.storeMu
+	start := func(p wan.Peer, exchange func()) {
+		exchanges.Go(func() {
+			if err := f.try(func() error { exchange(); return nil }); err != nil {
+				f.storeMu.Lock()
+				defer f.storeMu.Unlock()
+				r.unreachable, panicked = append(r.unreachable, p), true
+			}
+		})
+	}
+	for _, n := range f.neighbors() {
 		if !includeFailed && !n.State.Live() {
 			continue
 		}
 		p := wan.Peer{Datacenter: msg.Datacenter, Identity: msg.Identity, Server: wan.Server{Name: n.Name + "." + msg.Datacenter, Addr: agenttags.ParseAgent(n).Addr}}
-		exchanges.Go(func() {
-			reply, err := b.dialer(b.trust.HandshakeLAN).ExchangeBindings(ctx, p.Addr, msg)
-			b.update(func(d *wan.Directory) {
+		start(p, func() {
+			reply, err := f.opts.DialLAN.ExchangeBindings(ctx, p.Addr, msg)
+			f.update(func(d *wan.Directory) {
 				if r.recordOutcome(p, err) && (err != nil || d.Receive(reply)) {
 					responded++
 					r.neighborSynced = r.neighborSynced || err == nil && !reply.Joining
@@ -128,19 +139,19 @@ func (b *binder) runRound(ctx context.Context, includeFailed bool) roundResult {
 		})
 	}
 	for _, p := range peers {
-		exchanges.Go(func() {
-			reply, err := b.dialer(b.trust.HandshakeWAN).ExchangeBindings(ctx, p.Addr, msg)
+		start(p, func() {
+			reply, err := f.opts.DialWAN.ExchangeBindings(ctx, p.Addr, msg)
 			if errors.Is(err, transport.ErrNoBindings) {
-				p.Identity = b.datacenters.Identify(ctx, p.Addr)
+				p.Identity = f.Identify(ctx, p.Addr)
 			}
-			b.update(func(d *wan.Directory) { r.applyRemote(d, p, reply, err) })
+			f.update(func(d *wan.Directory) { r.applyRemote(d, p, reply, err) })
 		})
 	}
 	exchanges.Wait()
-	voters := b.driver.core.Status().Config.Voters
-	otherVoters := len(slices.DeleteFunc(slices.Clone(voters), func(p raft.Peer) bool { return string(p.ID) == b.nodeID }))
+	voters := f.opts.Status().Config.Voters
+	otherVoters := len(slices.DeleteFunc(slices.Clone(voters), func(p raft.Peer) bool { return string(p.ID) == f.opts.NodeID }))
 	// Together with this server, half of the other voters form a majority.
-	r.hasQuorum = len(voters) > 0 && 2*responded >= otherVoters
+	r.hasQuorum = !panicked && len(voters) > 0 && 2*responded >= otherVoters
 	return r
 }
 
