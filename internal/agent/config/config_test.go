@@ -249,3 +249,15 @@ func TestTaggedAddresses(t *testing.T) {
 		}
 	}
 }
+
+func TestRecursorHostnameStandsForAllAddressesIPv4First(t *testing.T) {
+	env := (&fakeMachine{}).env()
+	env.LookupHost = func(string) ([]string, error) { return []string{"2001:db8::1", "9.9.9.9", "203.0.113.1"}, nil }
+	c, _, err := Load([]string{"-dev", "-recursor=dns.example:5353", "-recursor=1.1.1.1"}, env)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := fmt.Sprint(c.DNS.Recursors.Addrs), "[9.9.9.9:5353 203.0.113.1:5353 [2001:db8::1]:5353 1.1.1.1:53]"; got != want {
+		t.Errorf("recursors = %s, want %s", got, want)
+	}
+}

@@ -214,22 +214,28 @@ func (b *builder) finishDNS(env Environment) ([]string, error) {
 		if err != nil {
 			host, port = strings.Trim(s, "[]"), "53"
 		}
+		hosts := []string{host}
 		if hostnamePattern.MatchString(host) && env.LookupHost != nil {
 			if env.OtherMachine {
 				continue
 			}
-			found, err := env.LookupHost(host)
-			if len(found) == 0 {
+			if hosts, err = env.LookupHost(host); len(hosts) == 0 {
 				return nil, fmt.Errorf("cannot resolve recursor %q: %w", s, err)
 			}
-			host = slices.Min(found) // pick the same address on every reload
 		}
-		addr, err := netip.ParseAddrPort(net.JoinHostPort(host, port))
-		if err != nil {
-			return nil, fmt.Errorf("recursor %q is not an IP or IP:PORT", s)
+		addrs := make([]netip.AddrPort, len(hosts))
+		for i, host := range hosts {
+			if addrs[i], err = netip.ParseAddrPort(net.JoinHostPort(host, port)); err != nil {
+				return nil, fmt.Errorf("recursor %q is not an IP or IP:PORT", s)
+			}
 		}
-		if !slices.Contains(d.Recursors.Addrs, addr) {
-			d.Recursors.Addrs = append(d.Recursors.Addrs, addr)
+		// Any of a name's addresses may be unreachable, so use all. Sorting puts IPv4 first,
+		// and gives the same order on every reload.
+		slices.SortFunc(addrs, netip.AddrPort.Compare)
+		for _, addr := range addrs {
+			if !slices.Contains(d.Recursors.Addrs, addr) {
+				d.Recursors.Addrs = append(d.Recursors.Addrs, addr)
+			}
 		}
 	}
 	return nil, nil
