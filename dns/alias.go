@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -15,21 +16,20 @@ const (
 
 // aliasRecords returns the records for a catalog address that is a host name: a CNAME,
 // followed by that name's addresses.
-func (l *lookup) aliasRecords(ctx context.Context, addr string, ttl uint32) []record {
-	switch l.qtype {
-	case dns.TypeA, dns.TypeAAAA, dns.TypeANY, dns.TypeCNAME:
-	default:
-		return nil
-	}
-	target, ok := toFQDN(addr)
-	if !ok {
-		return nil
+func (l *lookup) aliasRecords(ctx context.Context, addr string, ttl uint32) ([]record, error) {
+	target := dns.Fqdn(addr)
+	if !isDomainName(target) {
+		return nil, nil
 	}
 	alias := []dns.RR{&dns.CNAME{Hdr: header(l.owner, dns.TypeCNAME, ttl), Target: target}}
-	if l.qtype == dns.TypeCNAME {
-		return []record{{answer: alias}}
+	switch l.qtype {
+	case dns.TypeCNAME:
+		return []record{{answer: alias}}, nil
+	case dns.TypeA, dns.TypeAAAA, dns.TypeANY:
+		found, err := l.followAlias(ctx, target, l.optional)
+		return prependAliases(alias, found), err
 	}
-	return prependAliases(alias, l.followAlias(ctx, target))
+	return nil, nil
 }
 
 // prependAliases adds the CNAME records in aliases to the front of the first record in
@@ -45,57 +45,52 @@ func prependAliases(aliases []dns.RR, found []record) []record {
 	return found
 }
 
-// toFQDN returns a host name with a trailing dot and reports whether it is a valid DNS
-// name. A name that ends in a backslash is invalid, because the backslash would escape
-// the dot.
-func toFQDN(addr string) (string, bool) {
-	name := dns.Fqdn(addr)
-	_, ok := dns.IsDomainName(name)
-	return name, ok && dns.IsFqdn(name) && name != "."
-}
-
-// followAlias returns the addresses of name. It returns nil if they cannot currently be
-// resolved, in which case the client gets only the alias and can resolve it itself.
-func (l *lookup) followAlias(ctx context.Context, name string) []record {
+// followAlias returns the addresses of name, or an error if they cannot currently be
+// determined. It returns neither if name has none, or if the client must resolve name
+// itself because there are no recursors or the chain is too long.
+func (l *lookup) followAlias(ctx context.Context, name string, optional bool) (found []record, err error) {
 	next := *l
-	next.aliasChain = append(slices.Clone(l.aliasChain), l.name)
-	next.setQuestion(name, l.qtype)
-	defer func() { l.recursorQueries = next.recursorQueries }()
-	if len(next.aliasChain) > maxAliasChain || slices.Contains(next.aliasChain, next.name) {
-		return nil
+	next.optional, next.aliasChain = optional, append(slices.Clone(l.aliasChain), l.name)
+	next.setQuestion(name, dns.TypeA)
+	if l.qtype == dns.TypeAAAA {
+		next.qtype = dns.TypeAAAA
 	}
-	if next.qtype != dns.TypeAAAA {
-		next.qtype = dns.TypeA
+	switch {
+	case slices.Contains(next.aliasChain, next.name):
+		return nil, errAliasLoop
+	case len(next.aliasChain) > maxAliasChain:
+	case next.zone != "":
+		found, err = next.localRecords(ctx)
+	case len(l.h.cfg.Recursion.Servers) > 0:
+		found, err = next.queryRecursors(ctx)
 	}
-	if next.zone == "" {
-		return next.queryRecursors(ctx)
-	}
-	found, err := next.localRecords(ctx)
-	if err != nil {
-		return nil
+	l.recursorQueries = next.recursorQueries
+	if isNoName(err) {
+		return nil, nil // the alias itself exists
 	}
 	l.limits.answers = min(l.limits.answers, next.limits.answers) // the alias lookup may have used a lower limit
-	return found
+	return found, err
 }
 
 // queryRecursors resolves an alias outside the local zones through the recursors. If
 // the reply is truncated, it retries over TCP (RFC 2181, section 9), because the client
 // must get all addresses.
-func (l *lookup) queryRecursors(ctx context.Context) []record {
-	if l.recursorQueries >= maxRecursorQueries {
-		return nil
+func (l *lookup) queryRecursors(ctx context.Context) ([]record, error) {
+	if l.recursorQueries >= maxRecursorQueries || ctx.Err() != nil {
+		return nil, errNoRecursor
 	}
 	l.recursorQueries++
-	q := new(dns.Msg).SetQuestion(dns.Fqdn(l.owner), l.qtype).SetEdns0(uint16(udpReceiveSize), false)
+	q := new(dns.Msg).SetQuestion(l.owner, l.qtype).SetEdns0(uint16(udpReceiveSize), false)
 	q.Id = uint16(l.rng.Uint32())
-	r := l.h.exchange(ctx, l.rng, q, l.transport)
+	r := l.exchange(ctx, q, l.transport)
 	if r != nil && r.Truncated && l.transport == UDP {
-		if full := l.h.exchange(ctx, l.rng, q, TCP); full != nil {
-			r = full
-		}
+		r = cmp.Or(l.exchange(ctx, q, TCP), r)
 	}
-	if r == nil || r.Rcode != dns.RcodeSuccess {
-		return nil
+	if r == nil {
+		return nil, errNoRecursor
+	}
+	if r.Rcode == dns.RcodeNameError {
+		return nil, errNoName
 	}
 	var aliases []dns.RR
 	var found []record
@@ -107,5 +102,8 @@ func (l *lookup) queryRecursors(ctx context.Context) []record {
 			found = append(found, record{answer: []dns.RR{rr}})
 		}
 	}
-	return prependAliases(aliases, found)
+	if r.Truncated && len(found) == 0 {
+		return nil, errNoRecursor
+	}
+	return prependAliases(aliases, found), nil
 }

@@ -61,9 +61,9 @@ type UDPLimits struct {
 	// over TCP. Most clients that cannot use TCP then get no address at all.
 	Truncate bool
 	// OfferTCP sets the TC bit only where it can help: on answers to clients with
-	// EDNS0. A [Server] also omits the bit when a client repeats the same query over
-	// UDP. With neither Truncate nor OfferTCP, a client is never told that there are
-	// more instances, as in Consul (Consul issues 375, 788).
+	// EDNS0. A [Server] also omits the bit when a host repeats the same query over UDP
+	// and not over TCP. With neither Truncate nor OfferTCP, a client is never told that
+	// there are more instances, as in Consul (Consul issues 375, 788).
 	OfferTCP bool
 }
 
@@ -80,7 +80,7 @@ const (
 type Recursion struct {
 	Servers  []string // "host" or "host:port"; if empty, such queries get REFUSED
 	Strategy Strategy
-	Timeout  time.Duration // per server; shortened if there are many (see Limits.Time)
+	Timeout  time.Duration // per server; a Server may ask the next one sooner (see Limits.Time)
 	Exchange Exchange      // if nil, NewServer provides one that uses the network
 
 	// Dial opens connections for the default Exchange. If it is nil, the operating

@@ -58,14 +58,19 @@
 //   - A reply is never larger than the client accepts. If any answer record fits,
 //     the reply has at least one.
 //   - A query for the local zone is never sent to a recursor.
-//   - NXDOMAIN means that neither the name nor any name below it exists. Prepared
-//     query templates are an exception, because the names that they match cannot
-//     be enumerated.
+//   - NXDOMAIN means that neither the name nor any name below it exists (RFC 8020),
+//     with two exceptions, because a [Source] finds only whole names. One is a
+//     suffix of a node, tag or query name that contains dots: com.node.consul yields
+//     NXDOMAIN even if a.com.node.consul exists. The other is the names that a
+//     prepared query template matches.
 //   - If the answer cannot currently be determined, the reply is SERVFAIL, never
-//     NXDOMAIN.
+//     NXDOMAIN or an alias without its addresses. Without recursors, an alias that
+//     leaves the zone is left for the client to follow.
 //   - A query costs at most one Source lookup for each name in a CNAME chain, and
-//     at most three queries to recursors. A truncated reply from a recursor costs
+//     at most three queries to each recursor. A truncated reply from a recursor costs
 //     one more query over TCP.
+//   - On a [Server], a dead recursor or domain affects only its own queries (see
+//     recursor.go), and a panic in the Source or the Exchange fails only one query.
 //
 // # Message format
 //
@@ -101,9 +106,9 @@
 //
 // A client without EDNS0 therefore does not get the TC bit. It gets three randomly
 // chosen addresses, which is enough to connect, and can get all of them by using TCP
-// from the start. A client with EDNS0 gets the TC bit. If it repeats the query over
-// UDP, it gets the records that fit, without the bit. [UDPLimits] can turn TC on or off
-// for all clients.
+// from the start. A client with EDNS0 gets the TC bit. If its host repeats the query over
+// UDP and not over TCP, it gets the records that fit, without the bit (see offer.go).
+// [UDPLimits] can turn TC on or off for all clients.
 //
 // # Differences from Consul
 //
@@ -118,6 +123,7 @@
 //     (Consul issues 534, 1535).
 //
 // Sources: RFC 1034 and 1035 (DNS), 2181 (TC), 2308 (negative answers), 2782
-// (SRV), 1464 (TXT), 6891 (EDNS0), 7766 (TCP), 7871 (client subnets), 9715
-// (fragments), and Consul's documentation of its DNS interface.
+// (SRV), 1464 (TXT), 6891 (EDNS0), 7766 (TCP), 7871 (client subnets), 8914
+// (extended errors), 9715 (fragments), and Consul's documentation of its DNS
+// interface.
 package dns

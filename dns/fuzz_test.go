@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"github.com/miekg/dns"
@@ -81,6 +82,11 @@ func FuzzCatalog(f *testing.F) {
 	f.Add("a b", "db.example.", "2001:db8::1", "rfc1035-x", `"\`, -1, 70000)
 	f.Add("..", "a..b", "x\x00y", " = ", "`", 65536, -1)
 	f.Add("n1", `a\`, `\0\`, "rack", "r1", 80, 1)
+	for length := 230; length < 258; length++ { // around the longest valid name, with and without the zone
+		name := strings.Repeat(strings.Repeat("a", 49)+".", 6)[300-length-1 : 299]
+		f.Add(name, "10.0.0.1", "", "rack", "r1", 80, 1)
+		f.Add("n1", name, name, "rack", "r1", 80, 1)
+	}
 	f.Fuzz(func(t *testing.T, node, nodeAddr, addr, key, value string, port, weight int) {
 		src := newMemorySource()
 		src.addNode("dc1", &catalog.Node{Node: "n1", Address: nodeAddr, Meta: map[string]string{key: value}}, "")

@@ -19,11 +19,25 @@ const (
 	TCP
 )
 
-// These errors explain why there is no answer. rcodeOf maps them to response codes.
+// errNoName results in NXDOMAIN.
+var errNoName = errors.New("no such name")
+
+// A failure explains why a query gets neither a positive nor a negative answer.
+type failure struct {
+	rcode int
+	info  uint16 // an extended error code (RFC 8914)
+	text  string
+}
+
+func (f *failure) Error() string { return f.text }
+
 var (
-	errNoName           = errors.New("no such name")
-	errNotAuthoritative = errors.New("name is outside the local zones")
-	errUnavailable      = errors.New("answer is temporarily unavailable")
+	errNotAuthoritative = &failure{dns.RcodeRefused, dns.ExtendedErrorCodeNotAuthoritative, "no recursors are configured"}
+	errUnavailable      = &failure{dns.RcodeServerFailure, dns.ExtendedErrorCodeNoReachableAuthority, "the catalog is unavailable"}
+	errNoRecursor       = &failure{dns.RcodeServerFailure, dns.ExtendedErrorCodeNoReachableAuthority, "no recursor answered"}
+	errAliasLoop        = &failure{dns.RcodeServerFailure, dns.ExtendedErrorCodeOther, "aliases form a loop"}
+	errOverloaded       = &failure{dns.RcodeServerFailure, dns.ExtendedErrorCodeOther, "too many queries"}
+	errInternal         = &failure{dns.RcodeServerFailure, dns.ExtendedErrorCodeOther, "internal error"}
 )
 
 // A Handler answers DNS queries from a Source. It keeps no state between queries and is
@@ -58,10 +72,14 @@ func (h *Handler) ReplyTo(ctx context.Context, rng *rand.Rand, q *dns.Msg, trans
 	if q.Response {
 		return nil
 	}
+	return h.reply(ctx, &worker{transport: transport, rng: rng}, q, from)
+}
+
+func (h *Handler) reply(ctx context.Context, w *worker, q *dns.Msg, from netip.Addr) *dns.Msg {
 	if rcode := checkQuery(q); rcode != dns.RcodeSuccess {
 		return h.emptyReply(q, rcode)
 	}
-	l := &lookup{h: h, rng: rng, transport: transport, limits: h.limitsFor(q, transport), client: clientOf(q, from)}
+	l := &lookup{worker: w, h: h, limits: h.limitsFor(q, w.transport), client: clientOf(q, from)}
 	l.setQuestion(q.Question[0].Name, q.Question[0].Qtype)
 	var found []record
 	var err error
@@ -70,18 +88,18 @@ func (h *Handler) ReplyTo(ctx context.Context, rng *rand.Rand, q *dns.Msg, trans
 	} else {
 		found, err = l.reverseRecords(ctx)
 	}
+	rcode := dns.RcodeSuccess
 	switch {
 	case errors.Is(err, errNotAuthoritative) && len(h.cfg.Recursion.Servers) > 0:
-		return h.recurse(ctx, rng, q, transport)
-	case errors.Is(err, errNotAuthoritative):
-		return h.emptyReply(q, dns.RcodeRefused)
+		return l.recurse(ctx, q)
+	case isNoName(err):
+		rcode = dns.RcodeNameError
+	case err != nil:
+		return h.failureReply(q, err)
 	}
-	r := h.emptyReply(q, rcodeOf(err))
-	if r.Rcode == dns.RcodeServerFailure {
-		return r
-	}
+	r := h.emptyReply(q, rcode)
 	r.Authoritative = true
-	echoSubnet(r, q, l.clientSpecific)
+	echoSubnet(r, q, l.scope)
 	if len(found) == 0 {
 		// A resolver caches a negative answer only if it includes an SOA record (RFC
 		// 2308, sections 2.1 and 2.2).
@@ -91,15 +109,21 @@ func (h *Handler) ReplyTo(ctx context.Context, rng *rand.Rand, q *dns.Msg, trans
 	return r
 }
 
-// rcodeOf maps an error to a response code.
-func rcodeOf(err error) int {
-	switch {
-	case err == nil:
-		return dns.RcodeSuccess
-	case errors.Is(err, errNoName), errors.Is(err, ErrUnknownDatacenter):
-		return dns.RcodeNameError
+// isNoName reports whether err proves that the name does not exist.
+func isNoName(err error) bool {
+	return errors.Is(err, errNoName) || errors.Is(err, ErrUnknownDatacenter)
+}
+
+// failureReply returns the reply to a query that failed with err. It does not reveal the
+// text of a Source's error.
+func (h *Handler) failureReply(q *dns.Msg, err error) *dns.Msg {
+	f, ok := errors.AsType[*failure](err)
+	if !ok {
+		f = errUnavailable
 	}
-	return dns.RcodeServerFailure
+	r := h.emptyReply(q, f.rcode)
+	addOption(r, &dns.EDNS0_EDE{InfoCode: f.info, ExtraText: f.text})
+	return r
 }
 
 // checkQuery returns the response code for rejecting a malformed or unsupported query,
@@ -114,7 +138,7 @@ func checkQuery(q *dns.Msg) int {
 		return dns.RcodeBadVers
 	case q.Question[0].Qtype == dns.TypeAXFR, q.Question[0].Qtype == dns.TypeIXFR:
 		return dns.RcodeNotImplemented // zone transfers
-	case q.Question[0].Qclass != dns.ClassINET:
+	case q.Question[0].Qclass != dns.ClassINET && q.Question[0].Qclass != dns.ClassANY:
 		return dns.RcodeRefused
 	}
 	return dns.RcodeSuccess

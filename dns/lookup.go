@@ -3,7 +3,6 @@ package dns
 import (
 	"cmp"
 	"context"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strings"
@@ -18,9 +17,8 @@ const maxNameServers = 3
 
 // A lookup holds the state for answering one query.
 type lookup struct {
+	*worker
 	h               *Handler
-	rng             *rand.Rand
-	transport       Transport
 	limits          replyLimits
 	owner           string // the queried name, as the client spelled it
 	name            string // owner in canonical form
@@ -29,10 +27,11 @@ type lookup struct {
 	apexName        string   // owner of the SOA record; "" means zone
 	aliasChain      []string // canonical names of the aliases followed so far
 	recursorQueries int      // number of queries sent to recursors so far
+	optional        bool     // whether the records are only for the additional section
 
-	client         netip.Addr // the zero Addr if unknown
-	clientSpecific bool       // whether the answer may depend on client
-	useWAN         bool       // whether to return WAN addresses
+	client netip.Addr // the zero Addr if unknown
+	scope  uint8      // number of leading bits of client on which the answer may depend
+	useWAN bool       // whether to return WAN addresses
 }
 
 // setQuestion sets the name and type to look up.
@@ -64,7 +63,7 @@ func (l *lookup) localRecords(ctx context.Context) ([]record, error) {
 	case kindHexAddr:
 		return l.appendIP(nil, t.ip, ttlSeconds(l.h.cfg.TTL.Node)), nil
 	case kindQuery:
-		l.clientSpecific = true
+		l.scope = 128
 		return l.preparedQueryRecords(ctx, dc, t.name)
 	}
 	return nil, errNoName
@@ -165,7 +164,13 @@ func (l *lookup) nodeRecords(ctx context.Context, dc, name string) ([]record, er
 		}
 	}
 	if !addrs.HasIP() {
-		found = l.aliasRecords(ctx, addrs.Main.Address, ttl)
+		aliasTTL := ttl
+		if len(n.Meta) > 0 {
+			aliasTTL = 0 // a cached CNAME would hide the TXT records
+		}
+		if found, err = l.aliasRecords(ctx, addrs.Main.Address, aliasTTL); err != nil {
+			return nil, err
+		}
 	}
 	switch {
 	case l.qtype == dns.TypeTXT || l.qtype == dns.TypeANY:

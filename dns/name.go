@@ -225,9 +225,13 @@ func appendLabels(labels []string, name string) []string {
 	return labels
 }
 
-// isLocal reports whether q is for a name in a local zone.
-func (h *Handler) isLocal(q *dns.Msg) bool {
-	return len(q.Question) == 1 && h.zoneOf(dns.CanonicalName(q.Question[0].Name)) != ""
+// isDomainName reports whether name is fully qualified, valid and not the root. A name
+// whose final dot is escaped by a backslash is not fully qualified.
+func isDomainName(name string) bool {
+	// A name's encoding is one byte longer than its text, and at most 255 bytes (RFC
+	// 1035, section 3.1). miekg/dns encodes longer names, which no client can decode.
+	_, ok := dns.IsDomainName(name)
+	return ok && len(name) < 255 && dns.IsFqdn(name) && name != "."
 }
 
 // nodeFQDN returns a DNS name for the node. If the node's name is not a valid host name
@@ -244,8 +248,7 @@ func nodeFQDN(name, dc, zone string, ip netip.Addr) string {
 // valid host name.
 func hostFQDN(name, keyword, dc, zone string) (string, bool) {
 	fqdn := name + "." + keyword + "." + dc + "." + zone
-	_, ok := dns.IsDomainName(fqdn)
-	return fqdn, ok && isHostName(name)
+	return fqdn, isDomainName(fqdn) && isHostName(name)
 }
 
 func isHostName(name string) bool {

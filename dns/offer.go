@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"cmp"
 	"net/netip"
 	"sync"
 	"time"
@@ -9,73 +10,111 @@ import (
 )
 
 // Setting the TC bit offers the client a retry over TCP. Most resolvers then discard
-// the answer, and if TCP does not work they retry over UDP (Go, unbound, HAProxy). The
-// retry gets the records that fit, without the TC bit:
+// the answer, and if TCP does not work they retry over UDP (Go, unbound, HAProxy). That
+// retry must get the records that fit, without the TC bit. But it has a new port and ID,
+// and so looks like the first query of another caller on the same host, which must get
+// the bit. The server therefore delays such a query until it knows whether TCP works:
 //
-//	client                       server
+//	host                         server
 //	  │ web? over UDP ────────────▶ │
-//	  │ ◀── 74 of 130 addresses, TC │  the server records this offer
-//	  │ TCP ──────────────▶ refused │  e.g., a container that publishes only UDP
-//	  │ web? over UDP ────────────▶ │  so this client cannot use TCP
-//	  │ ◀────── 74 of 130 addresses │
+//	  │ ◀── 74 of 130 addresses, TC │  the offer
+//	  │ web? over UDP ────────────▶ │  a retry or another caller, so it waits
+//	  │ web? over TCP ────────────▶ │  the offer is accepted
+//	  │ ◀── 74 of 130 addresses, TC │  no TC if the offer is not accepted in time
+const (
+	// offerDelay postpones the first offer. No query that arrives meanwhile can be a
+	// retry, so simultaneous callers all get the TC bit, whatever the others do with it.
+	offerDelay = 50 * time.Millisecond
+	// acceptTimeout is how long a host has to accept an offer. It is below the shortest
+	// timeout of common resolvers, which is one second.
+	acceptTimeout = 500 * time.Millisecond
+	// offerTTL is how long the outcome of an offer applies to further queries.
+	offerTTL = time.Minute
 
-// offerTTL is the minimum time before a client is offered TCP again for the same query.
-// The maximum is twice as long.
-const offerTTL = 30 * time.Second
+	maxOffers  = 4096 // in each of two generations; the least recently used are forgotten
+	maxDelayed = 1024 // queries; further ones get the TC bit immediately
+)
 
-// maxOffers limits the memory used for offers. Beyond this number, old offers expire
-// early.
-const maxOffers = 4096
-
-// An offer identifies a client and the query for which it was offered TCP.
-type offer struct {
+// An offerKey identifies a host and a query.
+type offerKey struct {
 	client   netip.Addr
 	question dns.Question
-	size     uint16 // advertised UDP size; distinguishes programs on one machine
+	size     uint16 // advertised UDP size; distinguishes programs on one host
 }
 
-func offerFor(q *dns.Msg, client netip.Addr) offer {
-	o := offer{client: client, question: q.Question[0]}
-	o.question.Name = dns.CanonicalName(o.question.Name)
+func offerKeyOf(q *dns.Msg, client netip.Addr) offerKey {
+	key := offerKey{client: client, question: q.Question[0]}
+	key.question.Name = dns.CanonicalName(key.question.Name)
 	if opt := q.IsEdns0(); opt != nil {
-		o.size = opt.UDPSize()
+		key.size = opt.UDPSize()
 	}
-	return o
+	return key
 }
 
-// An offerSet holds the offers that clients have not yet accepted, in two generations.
-// The zero value is ready to use.
+type offer struct {
+	sendAt, expires time.Time
+	accepted        bool
+	onAccept        chan struct{} // closed when accepted is set
+}
+
+// An offerSet holds the recent offers. The zero value is ready to use.
 type offerSet struct {
-	mu        sync.Mutex
-	current   map[offer]bool // offers made since rotatedAt
-	previous  map[offer]bool // offers from the previous generation
-	rotatedAt time.Time      // when the current generation started
+	mu                sync.Mutex
+	current, previous map[offerKey]*offer
+	delayed           int
 }
 
-// add records an offer and reports whether it is new.
-func (o *offerSet) add(now time.Time, key offer) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if age := now.Sub(o.rotatedAt); age >= offerTTL || len(o.current) >= maxOffers {
-		if o.previous = o.current; age >= 2*offerTTL {
-			o.previous = nil
-		}
-		o.current, o.rotatedAt = map[offer]bool{}, now
+// shouldOffer reports whether a truncated reply over UDP keeps its TC bit. It blocks for
+// at most acceptTimeout.
+func (s *offerSet) shouldOffer(key offerKey) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	o := s.find(key)
+	wait := time.Until(o.sendAt)
+	mayBeRetry := wait <= 0
+	if mayBeRetry {
+		wait += acceptTimeout
 	}
-	if o.current[key] || o.previous[key] {
-		return false
+	if o.accepted || wait <= 0 {
+		return o.accepted
 	}
-	o.current[key] = true
-	return true
+	if s.delayed == maxDelayed {
+		return true
+	}
+	s.delayed++
+	s.mu.Unlock()
+	select {
+	case <-o.onAccept:
+	case <-time.After(wait):
+	}
+	s.mu.Lock()
+	s.delayed--
+	return o.accepted || !mayBeRetry
 }
 
-// remove deletes an offer after the client has retried over TCP, so that it can be
-// offered TCP again.
-func (o *offerSet) remove(key offer) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	delete(o.current, key)
-	delete(o.previous, key)
+// accept records a query over TCP.
+func (s *offerSet) accept(key offerKey) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	o := s.find(key)
+	if !o.accepted {
+		close(o.onAccept)
+	}
+	o.accepted, o.expires = true, time.Now().Add(offerTTL)
+}
+
+// find returns the offer for key, which is new unless there is one that has not expired.
+// The caller must hold s.mu.
+func (s *offerSet) find(key offerKey) *offer {
+	o := cmp.Or(s.current[key], s.previous[key])
+	if now := time.Now(); o == nil || now.After(o.expires) {
+		o = &offer{sendAt: now.Add(offerDelay), expires: now.Add(offerTTL), onAccept: make(chan struct{})}
+	}
+	if s.current == nil || len(s.current) == maxOffers {
+		s.current, s.previous = map[offerKey]*offer{}, s.current
+	}
+	s.current[key] = o
+	return o
 }
 
 // offersTCP reports whether the reply's TC bit is only an offer, meaning that the

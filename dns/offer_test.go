@@ -1,49 +1,111 @@
 package dns
 
 import (
-	"net/netip"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/miekg/dns"
+
+	"praetor/internal/lib/network/memnet"
 )
 
-func TestTCPOfferIsNotRepeatedUntilItExpires(t *testing.T) {
-	var o offerSet
-	now := time.Unix(1000, 0)
-	web := newQuery("Web.service.consul.", dns.TypeA).SetEdns0(1232, false)
-	client := netip.MustParseAddr("192.0.2.1")
-	checkOffered := func(q *dns.Msg, client netip.Addr, want bool, desc string) {
-		t.Helper()
-		if got := o.add(now, offerFor(q, client)); got != want {
-			t.Errorf("%s: offered = %v, want %v", desc, got, want)
-		}
+func largeQuery() *dns.Msg { return newQuery("web.service.consul.", dns.TypeSRV).SetEdns0(1232, false) }
+
+// withLargeService runs f against a server whose answer to largeQuery needs TCP.
+func withLargeService(t *testing.T, f func(t *testing.T, n *testNet)) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNet(t)
+		n.AddRule(memnet.Rule{Delay: 20 * time.Millisecond})
+		n.start(sourceWithInstances(t, 60))
+		f(t, n)
+	})
+}
+
+func TestConcurrentCallersAllGetEveryInstance(t *testing.T) {
+	for _, gap := range []time.Duration{0, time.Millisecond, 30 * time.Millisecond, 7 * time.Second} {
+		withLargeService(t, func(t *testing.T, n *testNet) {
+			var callers sync.WaitGroup
+			for i := range 40 {
+				callers.Go(func() {
+					r := n.exchange("udp", largeQuery())
+					if r.Truncated {
+						r = n.exchange("tcp", largeQuery())
+					}
+					if len(r.Answer) != 60 {
+						t.Errorf("with a gap of %v, caller %d got %d of 60 instances", gap, i, len(r.Answer))
+					}
+				})
+				time.Sleep(gap)
+			}
+			callers.Wait()
+		})
 	}
-	checkOffered(web, client, true, "first query")
-	checkOffered(newQuery("web.service.CONSUL.", dns.TypeA).SetEdns0(1232, false), client, false, "repeated query")
-	checkOffered(newQuery("web.service.consul.", dns.TypeAAAA).SetEdns0(1232, false), client, true, "another type")
-	checkOffered(newQuery("web.service.consul.", dns.TypeA).SetEdns0(4096, false), client, true, "another program")
-	checkOffered(web, netip.MustParseAddr("192.0.2.2"), true, "another client")
+}
 
-	o.remove(offerFor(web, client))
-	checkOffered(web, client, true, "after a retry over TCP")
+func TestSimultaneousQueriesAllGetTC(t *testing.T) {
+	withLargeService(t, func(t *testing.T, n *testNet) {
+		var callers sync.WaitGroup
+		for i := range 8 {
+			callers.Go(func() {
+				if !n.exchange("udp", largeQuery()).Truncated {
+					t.Errorf("caller %d did not get the TC bit", i)
+				}
+			})
+			time.Sleep(time.Millisecond)
+		}
+		callers.Wait()
+	})
+}
 
-	now = now.Add(offerTTL)
-	checkOffered(web, client, false, "half a minute later")
-	now = now.Add(offerTTL)
-	checkOffered(web, client, true, "a minute later")
-	now = now.Add(time.Hour)
-	checkOffered(web, client, true, "an hour later")
+func TestRetryOverUDPGetsWhatFits(t *testing.T) {
+	withLargeService(t, func(t *testing.T, n *testNet) {
+		check := func(desc string, q *dns.Msg, wantTC bool, within time.Duration) {
+			t.Helper()
+			start := time.Now()
+			r := n.exchange("udp", q)
+			if took := time.Since(start); r.Truncated != wantTC || len(r.Answer) == 0 || took > within {
+				t.Errorf("%s: %d records, tc=%v after %v; want tc=%v within %v", desc, len(r.Answer), r.Truncated, took, wantTC, within)
+			}
+		}
+		const prompt = 45 * time.Millisecond
+		check("first query", largeQuery(), true, prompt+offerDelay)
+		check("retry", largeQuery(), false, prompt+acceptTimeout)
+		check("another spelling", newQuery("WEB.service.consul.", dns.TypeSRV).SetEdns0(1232, false), false, prompt)
+		check("another program", newQuery("web.service.consul.", dns.TypeSRV).SetEdns0(1200, false), true, time.Second)
+		sameHost := n.client
+		n.client = n.Boot(clientIP.Next())
+		check("another host", largeQuery(), true, time.Second)
+		n.client = sameHost
+		n.exchange("tcp", largeQuery())
+		check("after TCP has worked", largeQuery(), true, prompt)
+		check("again", largeQuery(), true, prompt)
+		time.Sleep(offerTTL)
+		check("a minute later", largeQuery(), true, prompt+offerDelay)
+		check("retry after TCP has stopped working", largeQuery(), false, prompt+acceptTimeout)
+	})
 }
 
 func TestOfferSetIsBounded(t *testing.T) {
-	var o offerSet
-	key := offerFor(newQuery("web.service.consul.", dns.TypeA), netip.Addr{})
-	for i := range 5 * maxOffers {
-		key.size = uint16(i)
-		o.add(time.Unix(1000, 0), key)
-	}
-	if n := len(o.current) + len(o.previous); n > 2*maxOffers {
-		t.Errorf("%d offers retained, want at most 2*maxOffers", n)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		var s offerSet
+		var callers sync.WaitGroup
+		var returned atomic.Int64
+		for i := range 3 * maxOffers {
+			callers.Go(func() {
+				s.shouldOffer(offerKey{size: uint16(i)})
+				returned.Add(1)
+			})
+		}
+		synctest.Wait()
+		if delayed := 3*maxOffers - returned.Load(); delayed != maxDelayed {
+			t.Errorf("%d queries are delayed, want %d", delayed, maxDelayed)
+		}
+		callers.Wait()
+		if n := len(s.current) + len(s.previous); n > 2*maxOffers {
+			t.Errorf("%d offers retained, want at most 2*maxOffers", n)
+		}
+	})
 }

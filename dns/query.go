@@ -53,7 +53,7 @@ func (l *lookup) preparedQueryRecords(ctx context.Context, dc, name string) ([]r
 	foundIn := cmp.Or(result.Execution.Datacenter, dc)
 	l.setDatacenter(foundIn)
 	healthy := picker{batch: batchOf(&result.Execution), sorted: result.Execution.Sorted, draw: draw, limit: l.sampleSize()}
-	return l.instanceRecords(ctx, foundIn, healthy, ttlSeconds(ttl)), nil
+	return l.instanceRecords(ctx, foundIn, healthy, ttlSeconds(ttl))
 }
 
 func batchOf(e *catalog.Execution) batch {
@@ -64,18 +64,27 @@ func batchOf(e *catalog.Execution) batch {
 	return b
 }
 
-// subnetOf returns the query's EDNS client subnet option (RFC 7871), or nil if it has
-// none.
-func subnetOf(q *dns.Msg) *dns.EDNS0_SUBNET {
-	if opt := q.IsEdns0(); opt != nil {
+// optionOf returns the first EDNS0 option of type T in m, or nil if there is none.
+func optionOf[T dns.EDNS0](m *dns.Msg) (none T) {
+	if opt := m.IsEdns0(); opt != nil {
 		for _, o := range opt.Option {
-			if s, ok := o.(*dns.EDNS0_SUBNET); ok {
-				return s
+			if found, ok := o.(T); ok {
+				return found
 			}
 		}
 	}
-	return nil
+	return none
 }
+
+// addOption adds an option to m, unless m does not use EDNS0.
+func addOption(m *dns.Msg, o dns.EDNS0) {
+	if opt := m.IsEdns0(); opt != nil {
+		opt.Option = append(opt.Option, o)
+	}
+}
+
+// subnetOf returns the client subnet option (RFC 7871) of m, or nil if it has none.
+func subnetOf(m *dns.Msg) *dns.EDNS0_SUBNET { return optionOf[*dns.EDNS0_SUBNET](m) }
 
 // clientOf returns the client's address: the query's client subnet if present, and
 // otherwise the sender's address. A subnet with a prefix length of 0 is ignored,
@@ -89,18 +98,12 @@ func clientOf(q *dns.Msg, from netip.Addr) netip.Addr {
 	return from
 }
 
-// echoSubnet tells the resolver for which clients it may cache the answer: only the
-// query's subnet if clientSpecific is true, and all clients otherwise (RFC 7871,
-// section 7.2.1).
-func echoSubnet(r, q *dns.Msg, clientSpecific bool) {
-	s, opt := subnetOf(q), r.IsEdns0()
-	if s == nil || opt == nil {
-		return
+// echoSubnet tells the resolver for which clients it may cache the answer: those that
+// share the first scope bits of the query's subnet (RFC 7871, section 7.2.1).
+func echoSubnet(r, q *dns.Msg, scope uint8) {
+	if s := subnetOf(q); s != nil {
+		echo := *s
+		echo.SourceScope = min(scope, s.SourceNetmask)
+		addOption(r, &echo)
 	}
-	echo := *s
-	echo.SourceScope = 0
-	if clientSpecific {
-		echo.SourceScope = s.SourceNetmask
-	}
-	opt.Option = append(opt.Option, &echo)
 }

@@ -2,8 +2,8 @@ package dns
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"slices"
 
@@ -30,62 +30,84 @@ func withPorts(servers []string) ([]string, error) {
 // recurse forwards a query for another zone and returns the reply. The reply keeps its
 // TC bit so that the client retries over TCP, and the retry is then also forwarded over
 // TCP.
-func (h *Handler) recurse(ctx context.Context, rng *rand.Rand, q *dns.Msg, transport Transport) *dns.Msg {
-	size := maxReplySize(q, transport)
-	req := new(dns.Msg).SetQuestion(q.Question[0].Name, q.Question[0].Qtype)
-	req.Id = uint16(rng.Uint32())
+func (l *lookup) recurse(ctx context.Context, q *dns.Msg) *dns.Msg {
+	req := new(dns.Msg).SetQuestion(l.owner, l.qtype)
+	req.Id = uint16(l.rng.Uint32())
 	req.RecursionDesired, req.CheckingDisabled = q.RecursionDesired, q.CheckingDisabled
+	req.AuthenticatedData = q.AuthenticatedData
 	if opt := q.IsEdns0(); opt != nil {
 		// EDNS0 is hop-by-hop (RFC 6891, section 6.2.6), so send our own OPT record.
-		req.SetEdns0(uint16(min(size, udpReceiveSize)), opt.Do())
+		req.SetEdns0(uint16(min(l.limits.size, udpReceiveSize)), opt.Do())
+		echoSubnet(req, q, 0)
 	}
-	resp := h.exchange(ctx, rng, req, transport)
+	resp := l.exchange(ctx, req, l.transport)
 	if resp == nil {
-		return h.emptyReply(q, dns.RcodeServerFailure)
+		return l.h.failureReply(q, errNoRecursor)
 	}
-	r := h.emptyReply(q, resp.Rcode)
+	r := l.h.emptyReply(q, resp.Rcode)
+	if s := subnetOf(resp); s != nil {
+		echoSubnet(r, q, s.SourceScope)
+	}
+	if e := optionOf[*dns.EDNS0_EDE](resp); e != nil {
+		addOption(r, &dns.EDNS0_EDE{InfoCode: e.InfoCode}) // the text might not fit
+	}
 	r.Truncated, r.AuthenticatedData = resp.Truncated, resp.AuthenticatedData
 	r.Answer, r.Ns = resp.Answer, resp.Ns
 	r.Extra = append(withoutHopByHop(resp.Extra), r.Extra...)
-	shrink(r, size)
+	shrink(r, l.limits.size)
 	return r
 }
 
-// exchange tries the recursors one at a time until one returns a positive or negative
-// answer. It returns nil if none does.
-func (h *Handler) exchange(ctx context.Context, rng *rand.Rand, q *dns.Msg, transport Transport) *dns.Msg {
-	if h.cfg.Recursion.Exchange == nil {
+// exchange returns a recursor's positive or negative answer to q, or nil if there is
+// none. A Handler on its own has no clock, so it asks one recursor at a time.
+func (l *lookup) exchange(ctx context.Context, q *dns.Msg, transport Transport) *dns.Msg {
+	if l.h.cfg.Recursion.Exchange == nil {
 		return nil
 	}
-	servers := h.cfg.Recursion.Servers
-	if h.cfg.Recursion.Strategy == Random {
+	servers := l.h.cfg.Recursion.Servers
+	if l.h.cfg.Recursion.Strategy == Random {
 		servers = slices.Clone(servers)
-		rng.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
+		l.rng.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
+	}
+	if l.server != nil {
+		if !l.optional {
+			ctx = l.server.stopped // Limits.Time must not shorten a recursor's timeout
+		}
+		return l.forward(ctx.Done(), l.h, q, transport, servers)
 	}
 	for _, server := range servers {
-		r, err := h.queryRecursor(ctx, q, transport, server)
-		if err == nil && r != nil && isReplyTo(r, q) && (r.Rcode == dns.RcodeSuccess || r.Rcode == dns.RcodeNameError) {
+		r, err := l.h.queryRecursor(ctx, q, transport, server)
+		if err == nil {
 			return r
 		}
 		if ctx.Err() != nil {
-			break // timed out, or the server is shutting down
+			break
 		}
 	}
 	return nil
 }
 
-// queryRecursor sends q to one recursor. A recursor that does not support EDNS0 replies
-// with FORMERR or NOTIMP and no OPT record (RFC 6891, section 7; RFC 2671, section
-// 5.3), in which case queryRecursor retries without EDNS0.
+// queryRecursor sends q to one recursor and returns its reply, if any. The error is nil
+// only for a positive or negative answer.
 func (h *Handler) queryRecursor(ctx context.Context, q *dns.Msg, transport Transport, server string) (*dns.Msg, error) {
 	r, err := h.cfg.Recursion.Exchange(ctx, q, transport, server)
-	if err != nil || r == nil || q.IsEdns0() == nil || r.IsEdns0() != nil ||
-		r.Rcode != dns.RcodeFormatError && r.Rcode != dns.RcodeNotImplemented {
-		return r, err
+	// A recursor that does not support EDNS0 replies with FORMERR or NOTIMP and no OPT
+	// record (RFC 6891, section 7; RFC 2671, section 5.3).
+	if err == nil && r != nil && q.IsEdns0() != nil && r.IsEdns0() == nil &&
+		(r.Rcode == dns.RcodeFormatError || r.Rcode == dns.RcodeNotImplemented) {
+		plain := *q
+		plain.Extra = nil
+		r, err = h.cfg.Recursion.Exchange(ctx, &plain, transport, server)
 	}
-	plain := *q
-	plain.Extra = nil
-	return h.cfg.Recursion.Exchange(ctx, &plain, transport, server)
+	switch {
+	case err != nil:
+		return nil, err
+	case r != nil && r.Rcode != dns.RcodeSuccess && r.Rcode != dns.RcodeNameError:
+		return r, fmt.Errorf("the response code is %s", dns.RcodeToString[r.Rcode])
+	case r == nil || !isReplyTo(r, q):
+		return nil, errors.New("the reply does not match the query")
+	}
+	return r, nil
 }
 
 // isReplyTo reports whether r matches the ID and question of q, which guards against

@@ -229,6 +229,9 @@ func checkReply(t testing.TB, q, r *dns.Msg, transport Transport) int {
 	if err != nil {
 		t.Fatalf("reply cannot be packed: %v\n%s", err, r)
 	}
+	if err := new(dns.Msg).Unpack(packed); err != nil {
+		t.Fatalf("reply cannot be unpacked: %v\n%s", err, r)
+	}
 	limit := dns.MaxMsgSize
 	if transport == UDP {
 		limit = dns.MinMsgSize
@@ -268,6 +271,9 @@ func formatReply(r *dns.Msg, size int) string {
 		}
 	}
 	fmt.Fprintf(&b, ", %d bytes", size)
+	if e := optionOf[*dns.EDNS0_EDE](r); e != nil {
+		fmt.Fprintf(&b, ", extended error %s", e)
+	}
 	section := func(name string, rrs []dns.RR) {
 		for i, rr := range rrs {
 			if i == 0 && name != "" {

@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,16 +23,23 @@ import (
 // immediately rather than queued, because under overload a queue only delays every
 // reply until the client has given up (Consul issues 534, 1535).
 type Limits struct {
-	Queries     int           // concurrent queries; excess ones get SERVFAIL
-	Recursions  int           // concurrent queries waiting for a recursor; excess ones get SERVFAIL
-	Connections int           // TCP connections; excess ones are closed
-	Time        time.Duration // timeout for one query, and for a TCP client to read the reply
+	// Queries limits concurrent queries; excess ones get SERVFAIL.
+	Queries int
+	// Recursions limits the queries that wait for each recursor. Beyond it, a query for
+	// the busiest domain moves on to the next recursor, or gets SERVFAIL after the last.
+	// A waiting query and its connection do not count toward the other limits.
+	Recursions int
+	// Connections limits TCP connections; excess ones are closed.
+	Connections int
+	// Time is the timeout for a query's lookups in the Source, and for a TCP client to
+	// read the reply. The last recursor is asked within this time.
+	Time time.Duration
 }
 
 // DefaultLimits returns limits suitable for one agent on one machine. Time is shorter
 // than the 5 seconds after which common resolvers retry.
 func DefaultLimits() Limits {
-	return Limits{Queries: 1024, Recursions: 256, Connections: 512, Time: 4 * time.Second}
+	return Limits{Queries: 1024, Recursions: 1024, Connections: 512, Time: 4 * time.Second}
 }
 
 // A Server uses a Handler to serve the queries that arrive at one address over UDP and
@@ -45,11 +53,10 @@ type Server struct {
 	rngs    rngSource
 	timeout atomic.Pointer[timeout] // the most recent one
 
-	querySlots     semaphore // queries in progress
-	recursionSlots semaphore // exchanges with recursors
-	connSlots      semaphore // TCP connections
-	asyncSlots     semaphore // TCP queries for other zones, served concurrently
-	offers         offerSet  // TCP retries offered to UDP clients
+	queries, conns atomic.Int64 // in progress; see admit
+	waiting        atomic.Int64 // queries that wait for recursors
+	recursors      sync.Map     // of *recursor, by address
+	offers         offerSet     // TCP retries offered to UDP clients
 	// Statistics; see Shed, Times and PTRTimes.
 	shed         atomic.Uint64
 	latencies    metric.Distribution
@@ -76,35 +83,22 @@ func (s *rngSource) next() *rand.Rand {
 	return rand.New(rand.NewPCG(s.rng.Uint64(), s.rng.Uint64()))
 }
 
-// A semaphore limits the number of concurrent operations.
-type semaphore chan struct{}
-
-// tryAcquire acquires a slot without blocking and reports whether it succeeded.
-func (s semaphore) tryAcquire() bool {
-	select {
-	case s <- struct{}{}:
+// admit increments count unless that would exceed the limit. Each query that waits for
+// recursors raises the limit by one, so that it displaces no other query or connection.
+func (s *Server) admit(count *atomic.Int64, limit int) bool {
+	if count.Add(1) <= int64(limit)+s.waiting.Load() {
 		return true
-	default:
-		return false
 	}
+	count.Add(-1)
+	s.shed.Add(1)
+	return false
 }
-
-func (s semaphore) release() { <-s }
 
 // NewServer returns a server that is not yet listening. It contacts recursors over the
 // network unless cfg has its own Exchange. The server takes ownership of rng. NewServer
 // returns an error if cfg is invalid.
 func NewServer(cfg Config, src Source, limits Limits, rng *rand.Rand, log *slog.Logger) (*Server, error) {
-	s := &Server{
-		source:         src,
-		limits:         limits,
-		log:            log,
-		rngs:           rngSource{rng: rng},
-		querySlots:     make(semaphore, limits.Queries),
-		recursionSlots: make(semaphore, limits.Recursions),
-		connSlots:      make(semaphore, limits.Connections),
-		asyncSlots:     make(semaphore, limits.Recursions),
-	}
+	s := &Server{source: src, limits: limits, log: log, rngs: rngSource{rng: rng}}
 	if err := s.Configure(cfg); err != nil {
 		return nil, err
 	}
@@ -118,31 +112,13 @@ func NewServer(cfg Config, src Source, limits Limits, rng *rand.Rand, log *slog.
 // unchanged.
 func (s *Server) Configure(cfg Config) error {
 	if cfg.Recursion.Exchange == nil {
-		// Divide the query timeout among the recursors, so that there is time to try
-		// the last one.
-		share := s.limits.Time / time.Duration(max(1, len(cfg.Recursion.Servers)))
-		cfg.Recursion.Exchange = networkExchange(cfg.Recursion, min(cfg.Recursion.Timeout, share))
+		cfg.Recursion.Exchange = networkExchange(cfg.Recursion)
 	}
-	cfg.Recursion.Exchange = s.limitRecursions(cfg.Recursion.Exchange)
 	h, err := NewHandler(cfg, s.source)
 	if err == nil {
 		s.handler.Store(h)
 	}
 	return err
-}
-
-// limitRecursions wraps exchange so that it fails immediately when too many exchanges
-// are in progress. This keeps an unresponsive recursor from blocking queries for the
-// local zone.
-func (s *Server) limitRecursions(exchange Exchange) Exchange {
-	return func(ctx context.Context, q *dns.Msg, transport Transport, server string) (*dns.Msg, error) {
-		if !s.recursionSlots.tryAcquire() {
-			s.shed.Add(1)
-			return nil, errors.New("dns: too many queries are waiting for recursors")
-		}
-		defer s.recursionSlots.release()
-		return exchange(ctx, q, transport, server)
-	}
 }
 
 // Times returns the distribution of query latencies, excluding queries rejected because
@@ -186,7 +162,8 @@ func (s *Server) Addr() netip.AddrPort {
 	return s.udp.PacketConn.LocalAddr().(*net.UDPAddr).AddrPort()
 }
 
-// Shed returns the number of queries rejected because of the Limits (load shedding).
+// Shed returns the number of queries and connections rejected because of the Limits
+// (load shedding).
 func (s *Server) Shed() uint64 { return s.shed.Load() }
 
 // Shutdown stops listening and waits until the queries in progress finish or ctx is
@@ -222,39 +199,6 @@ func addrOf(client net.Addr) netip.Addr {
 	return from.Addr().Unmap()
 }
 
-func (s *Server) handleQuery(rng *rand.Rand, q *dns.Msg, t Transport, from netip.Addr) *dns.Msg {
-	if !s.querySlots.tryAcquire() {
-		s.shed.Add(1)
-		return s.handler.Load().emptyReply(q, dns.RcodeServerFailure)
-	}
-	defer s.querySlots.release()
-	start := time.Now()
-	defer s.latencies.AddSince(start)
-	if len(q.Question) > 0 && q.Question[0].Qtype == dns.TypePTR {
-		defer s.ptrLatencies.AddSince(start)
-	}
-	return s.handler.Load().ReplyTo(s.timeoutFrom(start), rng, q, t, from)
-}
-
-// A timeout is a context that expires Limits.Time after start.
-type timeout struct {
-	ctx    context.Context
-	cancel context.CancelFunc // not called, because any number of queries may use ctx
-	start  time.Time
-}
-
-// timeoutFrom returns the context for a query that arrives now. Queries that arrive
-// within 1/400 of Limits.Time (10 ms by default) share one, and with it one timer.
-func (s *Server) timeoutFrom(now time.Time) context.Context {
-	t := s.timeout.Load()
-	if t == nil || now.Sub(t.start) > s.limits.Time/400 {
-		t = &timeout{start: now}
-		t.ctx, t.cancel = context.WithDeadline(s.stopped, now.Add(s.limits.Time))
-		s.timeout.Store(t)
-	}
-	return t.ctx
-}
-
 // listen opens the same port for UDP and TCP. With port 0, the port that the system
 // picks for UDP may already be in use for TCP, so listen tries several times.
 func listen(addr string) (net.PacketConn, net.Listener, error) {
@@ -278,24 +222,29 @@ func listen(addr string) (net.PacketConn, net.Listener, error) {
 }
 
 // networkExchange returns an Exchange with a timeout for each server.
-func networkExchange(r Recursion, timeout time.Duration) Exchange {
+func networkExchange(r Recursion) Exchange {
 	dial := r.Dial
 	if dial == nil {
 		dial = network.System.DialContext
 	}
 	return func(ctx context.Context, q *dns.Msg, transport Transport, server string) (*dns.Msg, error) {
-		client := &dns.Client{Net: "udp", Timeout: timeout, UDPSize: udpReceiveSize}
+		client := &dns.Client{Net: "udp", Timeout: r.Timeout, UDPSize: udpReceiveSize}
 		if transport == TCP {
 			client.Net = "tcp"
 		}
-		dialCtx, cancel := context.WithTimeout(ctx, timeout)
+		ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 		defer cancel()
-		conn, err := dial(dialCtx, client.Net, server)
+		conn, err := dial(ctx, client.Net, server)
 		if err != nil {
 			return nil, err
 		}
 		defer conn.Close()
+		// The client observes the deadline of ctx, but not its cancellation.
+		defer context.AfterFunc(ctx, func() { conn.Close() })()
 		reply, _, err := client.ExchangeWithConnContext(ctx, q, &dns.Conn{Conn: conn, UDPSize: udpReceiveSize})
+		if errors.Is(err, net.ErrClosed) {
+			err = cmp.Or(ctx.Err(), err)
+		}
 		return reply, err
 	}
 }

@@ -211,8 +211,9 @@ func TestConnectionsOverLimitAreClosed(t *testing.T) {
 		t.Errorf("query on the first connection failed: %v", err)
 	}
 	first.Close()
-	s.connSlots <- struct{}{} // blocks until the slot is released
-	s.connSlots.release()
+	for s.conns.Load() > 0 {
+		runtime.Gosched()
+	}
 	third, err := dns.Dial("tcp", s.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -384,30 +385,6 @@ func TestAliasResolvesToAllAddresses(t *testing.T) {
 	r, _, err := newClient("udp").Exchange(q, s.Addr().String())
 	if err != nil || len(r.Answer) != 1+200 || r.Truncated {
 		t.Errorf("got %d records, tc=%v, %v; want the alias and 200 addresses", len(r.Answer), r.Truncated, err)
-	}
-}
-
-// Even if all other recursors are down, there must be time left to try the last one.
-func TestLastRecursorIsTriedBeforeTimeout(t *testing.T) {
-	testdepth.SkipIfShort(t, "waits for a timeout on real sockets")
-	t.Parallel()
-	upstream := startServer(t, sampleSource(), func(c *Config, _ *Limits) { c.Domain = "example." })
-	s := startServer(t, sampleSource(), func(c *Config, l *Limits) {
-		for range 3 {
-			dead, err := net.ListenPacket("udp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { dead.Close() })
-			c.Recursion.Servers = append(c.Recursion.Servers, dead.LocalAddr().String())
-		}
-		c.Recursion.Servers = append(c.Recursion.Servers, upstream.Addr().String())
-		// Three full recursor timeouts would exceed the query timeout. The last
-		// recursor's share must be long enough for a busy machine.
-		c.Recursion.Timeout, l.Time = 3*time.Second, 6*time.Second
-	})
-	if r := queryServer(t, s, "udp", "n1.node.example."); len(r.Answer) != 1 {
-		t.Errorf("got %v, want one answer", r)
 	}
 }
 

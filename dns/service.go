@@ -37,20 +37,21 @@ func (l *lookup) serviceRecords(ctx context.Context, dc string, t parsedName) ([
 		return nil, errNoName
 	}
 	healthy := picker{batch: first, draw: draw, limit: l.sampleSize()}
-	return l.instanceRecords(ctx, dc, healthy, ttlSeconds(l.h.cfg.TTL.forService(name))), nil
+	return l.instanceRecords(ctx, dc, healthy, ttlSeconds(l.h.cfg.TTL.forService(name)))
 }
 
 // instanceRecords returns the records for the given instances. ttl is in seconds.
-func (l *lookup) instanceRecords(ctx context.Context, dc string, healthy picker, ttl uint32) []record {
+func (l *lookup) instanceRecords(ctx context.Context, dc string, healthy picker, ttl uint32) ([]record, error) {
 	l.limits.answers = l.limits.instances
 	switch l.qtype {
 	case dns.TypeSRV:
 		l.limits.answers = min(l.limits.answers, l.limits.size/minSRVSize)
-		return l.srvRecords(ctx, dc, healthy, ttl)
+		return l.srvRecords(ctx, dc, healthy, ttl), nil
 	case dns.TypeTXT:
-		return l.metaRecords(healthy, ttl)
+		return l.metaRecords(healthy, ttl), nil
 	case dns.TypeANY:
-		return append(l.addressRecords(ctx, healthy, ttl), l.metaRecords(healthy, ttl)...)
+		found, err := l.addressRecords(ctx, healthy, ttl)
+		return append(found, l.metaRecords(healthy, ttl)...), err
 	}
 	return l.addressRecords(ctx, healthy, ttl)
 }
@@ -58,7 +59,7 @@ func (l *lookup) instanceRecords(ctx context.Context, dc string, healthy picker,
 // addressRecords returns a record for each distinct address of the instances. If none
 // has an IP address but one has a host name, it returns an alias for that name. A name
 // can have only one CNAME and no other records alongside it (RFC 1034, section 3.6.2).
-func (l *lookup) addressRecords(ctx context.Context, healthy picker, ttl uint32) []record {
+func (l *lookup) addressRecords(ctx context.Context, healthy picker, ttl uint32) ([]record, error) {
 	maxRecords := l.recordsNeeded()
 	if limit := l.h.cfg.Instances.MostAddresses; limit > 0 {
 		maxRecords = min(maxRecords, limit)
@@ -69,7 +70,7 @@ func (l *lookup) addressRecords(ctx context.Context, healthy picker, ttl uint32)
 	wantsAddresses := l.qtype == dns.TypeA || l.qtype == dns.TypeAAAA || l.qtype == dns.TypeANY
 	for inst := healthy.next(l); inst != nil; inst = healthy.next(l) {
 		addrs := l.addressesOf(inst)
-		if !addrs.HasIP() {
+		if !addrs.HasIP() && isDomainName(dns.Fqdn(addrs.Main.Address)) {
 			alias = addrs.Main.Address
 		}
 		for _, ip := range addrs.IPs {
@@ -83,9 +84,10 @@ func (l *lookup) addressRecords(ctx context.Context, healthy picker, ttl uint32)
 		}
 	}
 	if len(seen) == 0 && alias != "" {
-		return l.aliasRecords(ctx, alias, ttl)
+		// The TTL is 0, because a cached CNAME would hide the name's SRV records.
+		return l.aliasRecords(ctx, alias, 0)
 	}
-	return found
+	return found, nil
 }
 
 // addressesOf returns the addresses of an instance. If the instance's own address is
@@ -145,7 +147,7 @@ func (l *lookup) srvRecords(ctx context.Context, dc string, healthy picker, ttl 
 func (l *lookup) endpointsOf(dc string, inst *catalog.Instance) (endpoints [2]endpoint) {
 	addrs := l.addressesOf(inst)
 	if !addrs.HasIP() {
-		if target, ok := toFQDN(addrs.Main.Address); ok {
+		if target := dns.Fqdn(addrs.Main.Address); isDomainName(target) {
 			endpoints[0] = endpoint{target: target, port: uint16(addrs.Main.Port)}
 		}
 		return endpoints
@@ -181,7 +183,8 @@ func (l *lookup) targetAddrs(ctx context.Context, ep endpoint, ttl uint32) (addr
 	if addrs != nil {
 		return addrs
 	}
-	for _, f := range l.followAlias(ctx, ep.target) {
+	found, _ := l.followAlias(ctx, ep.target, true) // the client can look up the target itself
+	for _, f := range found {
 		addrs = append(addrs, f.answer...)
 	}
 	return addrs

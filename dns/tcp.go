@@ -32,11 +32,11 @@ func (s *Server) serveTCP(l net.Listener) {
 			case <-s.draining.Done():
 				return
 			}
-		case !s.connSlots.tryAcquire():
+		case !s.admit(&s.conns, s.limits.Connections):
 			conn.Close()
 		default:
 			s.serving.Go(func() {
-				defer s.connSlots.release()
+				defer s.conns.Add(-1)
 				s.serveConn(conn)
 			})
 		}
@@ -44,10 +44,9 @@ func (s *Server) serveTCP(l net.Listener) {
 }
 
 // serveConn serves the queries on one connection until the client closes it, it times
-// out, or the server shuts down. A query for another zone may have to wait for a
-// recursor, so it is handled concurrently and its reply may be sent out of order (RFC
-// 7766, section 6.2.1.1). All other queries are handled one at a time, so that a client
-// that stops reading holds only one reply in memory.
+// out, or the server shuts down. It serves one query at a time, so that a client that
+// stops reading cannot make the server build many replies. Only a query that waits for
+// recursors lets others pass (RFC 7766, section 6.2.1.1).
 func (s *Server) serveConn(conn net.Conn) {
 	defer conn.Close()
 	defer context.AfterFunc(s.stopped, func() { conn.Close() })()
@@ -55,7 +54,8 @@ func (s *Server) serveConn(conn net.Conn) {
 	defer context.AfterFunc(s.draining, func() { conn.SetReadDeadline(time.Unix(1, 0)) })()
 	var pending sync.WaitGroup
 	defer pending.Wait() // finish pending replies even if the client stops sending
-	dnsConn := &dns.Conn{Conn: conn}
+	dnsConn, from := &dns.Conn{Conn: conn}, addrOf(conn.RemoteAddr())
+	w := &worker{server: s, transport: TCP, rng: s.rngs.next(), turn: make(chan struct{}, 1)}
 	for timeout := firstQueryTimeout; ; timeout = idleTimeout {
 		conn.SetReadDeadline(time.Now().Add(timeout))
 		if s.draining.Err() != nil {
@@ -65,36 +65,21 @@ func (s *Server) serveConn(conn net.Conn) {
 		if err != nil {
 			return
 		}
-		q := new(dns.Msg)
-		if q.Unpack(packet) != nil {
-			q = &dns.Msg{MsgHdr: q.MsgHdr} // an empty question section results in FORMERR
-		}
-		if s.handler.Load().isLocal(q) || !s.asyncSlots.tryAcquire() {
-			s.serveTCPQuery(q, dnsConn)
-			continue
-		}
+		w.turn <- struct{}{}
 		pending.Go(func() {
-			defer s.asyncSlots.release()
-			s.serveTCPQuery(q, dnsConn)
+			defer func() { <-w.turn }()
+			if reply := w.respond(packet, from, nil); reply != nil {
+				s.sendTCP(dnsConn, reply)
+			}
 		})
 	}
 }
 
-// serveTCPQuery handles one query over TCP. It closes the connection if the client does
-// not read the reply in time, because a few such clients could otherwise occupy all
-// connections.
-func (s *Server) serveTCPQuery(q *dns.Msg, client *dns.Conn) {
-	from := addrOf(client.RemoteAddr())
-	reply := s.handleQuery(s.rngs.next(), q, TCP, from)
-	if reply == nil {
-		return
-	}
-	// The client can use TCP, so it may get the TC bit again for this query.
-	if reply.Authoritative {
-		s.offers.remove(offerFor(q, from))
-	}
+// sendTCP sends a reply. It closes the connection if the client does not read the reply
+// in time, because a few such clients could otherwise occupy all connections.
+func (s *Server) sendTCP(client *dns.Conn, reply []byte) {
 	client.SetWriteDeadline(time.Now().Add(s.limits.Time))
-	if err := client.WriteMsg(reply); err != nil {
+	if _, err := client.Write(reply); err != nil {
 		s.log.Debug("cannot send DNS reply", "to", client.RemoteAddr(), "error", err)
 		client.Close()
 	}

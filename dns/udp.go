@@ -1,9 +1,7 @@
 package dns
 
 import (
-	"encoding/binary"
 	"errors"
-	"math/rand/v2"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -12,12 +10,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-const (
-	// maxIdleWorkers is the number of goroutines that stay around to serve datagrams.
-	maxIdleWorkers = 128
-	// udpHeaderSize is the length of a message's header (RFC 1035, section 4.1.1).
-	udpHeaderSize = 12
-)
+// maxIdleWorkers is the number of goroutines that stay around to serve datagrams.
+const maxIdleWorkers = 128
 
 // A udpReader serves the datagrams of one socket on reusable goroutines. A dns.Server
 // would start a goroutine for each datagram, and growing its stack costs about as much as
@@ -85,10 +79,10 @@ func (r *udpReader) serve(conn net.PacketConn) error {
 // runWorker serves d, and then further datagrams unless enough other workers are idle.
 func (r *udpReader) runWorker(conn net.PacketConn, d datagram) {
 	buf := make([]byte, dns.MinMsgSize) // larger replies get their own
-	rng := r.s.rngs.next()
+	w := &worker{server: r.s, transport: UDP, rng: r.s.rngs.next()}
 	for ok := true; ok; {
-		if reply := r.s.replyToDatagram(rng, d); reply != nil {
-			if err := d.send(conn, reply, buf); err != nil && !errors.Is(err, net.ErrClosed) {
+		if reply := w.respond(d.data, addrOf(d.from), buf); reply != nil {
+			if err := d.send(conn, reply); err != nil && !errors.Is(err, net.ErrClosed) {
 				r.s.log.Debug("cannot send DNS reply", "to", d.from, "error", err)
 			}
 		}
@@ -99,45 +93,12 @@ func (r *udpReader) runWorker(conn net.PacketConn, d datagram) {
 	}
 }
 
-// send sends the reply to d, using buf if it is large enough.
-func (d datagram) send(conn net.PacketConn, reply *dns.Msg, buf []byte) error {
-	data, err := reply.PackBuffer(buf)
-	switch {
-	case err != nil:
-	case d.session != nil:
-		_, err = dns.WriteToSessionUDP(conn.(*net.UDPConn), data, d.session)
-	default:
-		_, err = conn.WriteTo(data, d.from)
+// send sends the reply to d.
+func (d datagram) send(conn net.PacketConn, reply []byte) (err error) {
+	if d.session != nil {
+		_, err = dns.WriteToSessionUDP(conn.(*net.UDPConn), reply, d.session)
+	} else {
+		_, err = conn.WriteTo(reply, d.from)
 	}
 	return err
-}
-
-// replyToDatagram returns the reply to d, or nil if d must be ignored.
-func (s *Server) replyToDatagram(rng *rand.Rand, d datagram) *dns.Msg {
-	if len(d.data) < udpHeaderSize {
-		return nil
-	}
-	field := func(i int) uint16 { return binary.BigEndian.Uint16(d.data[2*i:]) }
-	action := dns.DefaultMsgAcceptFunc(dns.Header{
-		Id: field(0), Bits: field(1), Qdcount: field(2), Ancount: field(3), Nscount: field(4), Arcount: field(5),
-	})
-	if action == dns.MsgIgnore {
-		return nil
-	}
-	q := new(dns.Msg)
-	if action != dns.MsgAccept || q.Unpack(d.data) != nil {
-		_ = q.Unpack(d.data[:udpHeaderSize]) // a header alone is always valid
-		reply := new(dns.Msg).SetRcode(q, dns.RcodeFormatError)
-		if action == dns.MsgRejectNotImplemented {
-			reply.Rcode = dns.RcodeNotImplemented
-		}
-		return reply
-	}
-	from := addrOf(d.from)
-	reply := s.handleQuery(rng, q, UDP, from)
-	if reply != nil && s.handler.Load().offersTCP(reply) {
-		// Keep the TC bit only if this client has no pending offer for the same query.
-		reply.Truncated = s.offers.add(time.Now(), offerFor(q, from))
-	}
-	return reply
 }

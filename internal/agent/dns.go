@@ -50,6 +50,8 @@ func (a *Agent) dnsConfig(settings config.DNS) dns.Config {
 func (a *Agent) buildDNSServers(count int) error {
 	limits := dns.DefaultLimits()
 	limits.Connections = limit.SystemFiles().DNSConns(count, limits.Connections)
+	// Each pending recursion holds a socket. A reload may add a second recursor.
+	limits.Recursions = limit.SystemFiles().DNSConns(count*max(2, len(a.cfg.DNS.Recursors.Addrs)), limits.Recursions)
 	for range count {
 		s, err := dns.NewServer(a.dnsConfig(a.cfg.DNS), dnsWithToken{a.lookups, a.tokens}, limits, a.opts.Rand.NewRand(), a.log)
 		if err != nil {
