@@ -1,8 +1,6 @@
 package api
 
 import (
-	"encoding/json"
-	"errors"
 	"strings"
 
 	"praetor/internal/acl"
@@ -219,28 +217,18 @@ func (body *aclBody) UnmarshalJSON(b []byte) error {
 	return apitypes.DecodeFields(b, body.dst, body.extraFields, apitypes.Fields{"Hash": nil, "CreateIndex": nil, "ModifyIndex": nil})
 }
 
-// strictList decodes a list of objects and rejects unknown fields. Otherwise, an
-// identity with a misspelled Datacenters field would apply in every datacenter.
-type strictList[T any] struct{ dst *[]T }
-
-// UnmarshalJSON decodes each element with apitypes.DecodeFields.
-func (l *strictList[T]) UnmarshalJSON(b []byte) error {
-	var items []json.RawMessage
-	err := json.Unmarshal(b, &items)
-	*l.dst = make([]T, len(items))
-	for i, item := range items {
-		err = errors.Join(err, apitypes.DecodeFields(item, &(*l.dst)[i], apitypes.Fields{"TemplateID": nil}))
-	}
-	return err
-}
+// maxIdentities limits each list of identities or templated policies of a token or role.
+const maxIdentities = 1 << 16
 
 // grantFields returns strict decoders for the identities and templated policies of a
-// token or role.
+// token or role. Otherwise, an identity with a misspelled Datacenters field would apply
+// in every datacenter.
 func grantFields(g *acl.Grants) apitypes.Fields {
+	extra := apitypes.Fields{"TemplateID": nil}
 	return apitypes.Fields{
-		"ServiceIdentities": &strictList[acl.ServiceIdentity]{&g.ServiceIdentities},
-		"NodeIdentities":    &strictList[acl.NodeIdentity]{&g.NodeIdentities},
-		"TemplatedPolicies": &strictList[acl.TemplatedPolicy]{&g.TemplatedPolicies},
+		"ServiceIdentities": &strictList[acl.ServiceIdentity]{&g.ServiceIdentities, maxIdentities, extra},
+		"NodeIdentities":    &strictList[acl.NodeIdentity]{&g.NodeIdentities, maxIdentities, extra},
+		"TemplatedPolicies": &strictList[acl.TemplatedPolicy]{&g.TemplatedPolicies, maxIdentities, extra},
 	}
 }
 

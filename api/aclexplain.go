@@ -5,6 +5,7 @@ import (
 
 	"praetor/internal/access"
 	"praetor/internal/acl"
+	"praetor/internal/apitypes"
 )
 
 var explainPermission = &permission{anyToken.text + "; agent read with `?as`", func(a *API, c *call) []acl.Request {
@@ -68,7 +69,7 @@ const maxAuthorizations = 64
 // aclAuthorize checks a batch of permissions for the request's token.
 func (a *API) aclAuthorize(c *call) (any, error) {
 	var list []authorization
-	if err := c.decode(&strictList[authorization]{&list}); err != nil {
+	if err := c.decode(&strictList[authorization]{&list, apitypes.MaxElements, nil}); err != nil {
 		return nil, err
 	}
 	if len(list) > maxAuthorizations {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"maps"
@@ -9,6 +10,7 @@ import (
 	"unicode"
 
 	"praetor/catalog"
+	"praetor/internal/apitypes"
 	"praetor/internal/lib/textfile"
 )
 
@@ -49,6 +51,35 @@ func unmarshal(b []byte, v json.Unmarshaler) error {
 	return nil
 }
 
+// strictList decodes a list of at most limit objects, which may have the fields of T and
+// those in extra.
+type strictList[T any] struct {
+	dst   *[]T
+	limit int
+	extra apitypes.Fields
+}
+
+// UnmarshalJSON decodes each element with apitypes.DecodeFields.
+func (l *strictList[T]) UnmarshalJSON(b []byte) error {
+	if b[0] != '[' {
+		*l.dst = []T{}
+		return json.Unmarshal(b, &[]T{}) // accepts only null
+	}
+	n, err := apitypes.Count(b, l.limit)
+	if err != nil {
+		return err
+	}
+	list := make([]T, 0, n)
+	for _, item := range apitypes.Elements(b) {
+		list = list[:len(list)+1]
+		if err := apitypes.DecodeFields(item, &list[len(list)-1], l.extra); err != nil {
+			return err
+		}
+	}
+	*l.dst = list
+	return nil
+}
+
 // Registered data must not contain control characters, because notes and outputs are
 // displayed on terminals and addresses appear in DNS responses. The check is here
 // rather than in the catalog, which may hold values that earlier releases accepted.
@@ -63,8 +94,10 @@ func checkSingleLine(field, text string) error {
 
 // checkMultiline is like checkSingleLine, but allows line breaks and tabs.
 func checkMultiline(field, text string) error {
-	return checkSingleLine(field, strings.NewReplacer("\r", "", "\n", "", "\t", "").Replace(text))
+	return checkSingleLine(field, removeLayout.Replace(text))
 }
+
+var removeLayout = strings.NewReplacer("\r", "", "\n", "", "\t", "")
 
 // checkMeta rejects control characters in metadata values. The catalog validates the
 // keys.
@@ -79,9 +112,9 @@ func checkMeta(meta map[string]string) error {
 
 // checkAddresses rejects control characters in a service's addresses.
 func checkAddresses(address string, tagged map[string]catalog.ServiceAddress) error {
-	// Concatenate the addresses so that one check covers them all.
+	err := checkSingleLine("Address", address)
 	for _, tag := range slices.Sorted(maps.Keys(tagged)) {
-		address += tagged[tag].Address
+		err = cmp.Or(err, checkSingleLine("Address", tagged[tag].Address))
 	}
-	return checkSingleLine("Address", address)
+	return err
 }

@@ -5,12 +5,12 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/hex"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"praetor/internal/acl"
+	"praetor/internal/lib/pattern"
 	"praetor/swim"
 )
 
@@ -46,7 +46,7 @@ func (a *API) eventFire(c *call) (any, error) {
 		return nil, Invalidf("Cannot provide tag filter without service filter")
 	}
 	for _, f := range []struct{ name, value string }{{"node", e.NodeFilter}, {"service", e.ServiceFilter}, {"tag", e.TagFilter}} {
-		if _, err := regexp.Compile(f.value); err != nil {
+		if _, err := pattern.Compile(f.value); err != nil {
 			return nil, Invalidf("Invalid %s filter: %v", f.name, err)
 		}
 	}

@@ -91,6 +91,10 @@ type query struct {
 	ignored []string // parameters that had no effect, reported in a warning
 }
 
+// maxParams limits the number of names in a query string, because each unknown name is
+// compared with all known ones.
+const maxParams = 256
+
 // parseQuery validates every parameter that the method uses, so the accessors of the
 // returned query cannot fail. Other parameters are ignored if that is harmless. A write
 // is rejected if it misspells one of writeGuards, and a delete is rejected if an unused
@@ -102,6 +106,9 @@ func parseQuery(raw string, m method, isDelete bool) (query, error) {
 	values, err := url.ParseQuery(raw)
 	if err != nil {
 		return query{}, Invalidf("Invalid query string: %v", err)
+	}
+	if len(values) > maxParams {
+		return query{}, Invalidf("Invalid query string: %d different parameters, limit is %d", len(values), maxParams)
 	}
 	q := query{values: values}
 	for _, name := range slices.Sorted(maps.Keys(values)) {

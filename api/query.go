@@ -332,10 +332,10 @@ func checkQuery(q *catalog.Query) error {
 	if q.Token == redacted {
 		return Invalidf("Bad Token %q: this is the placeholder for a redacted token; provide the actual token", redacted)
 	}
-	if _, err := catalog.CompileRegexp(q.Template.Regexp); err != nil {
+	if err := q.Validate(); err != nil { // limits the length of the regular expression
 		return Invalidf("%v", err)
 	}
-	if err := q.Validate(); err != nil {
+	if _, err := catalog.CompileRegexp(q.Template.Regexp); err != nil {
 		return Invalidf("%v", err)
 	}
 	return nil

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"regexp"
+	"slices"
 	"strings"
 
 	"praetor/catalog"
@@ -47,6 +48,7 @@ func toRegistration(r *CatalogRegistration, datacenter string, warn func(string)
 		}
 		reg.Service = (*catalog.Service)(r.Service)
 	}
+	reg.Checks = slices.Grow(reg.Checks, len(r.Checks))
 	for _, c := range r.Checks {
 		if c.CheckID == "" && c.Name == "" {
 			return reg, Invalidf("Must provide check ID: the fields CheckID and Name of a check are missing or empty")

@@ -97,37 +97,27 @@ type sessionRequest struct {
 	LockDelay     *lockDelay
 	Checks        []string // the name of NodeChecks before Consul 1.7
 	NodeChecks    []string
-	ServiceChecks []sessionCheck
+	ServiceChecks []kv.ServiceCheck
 
 	ignored apitypes.IgnoredFields
 }
 
 // UnmarshalJSON accepts unknown fields, as Consul and Praetor's first release do.
 func (s *sessionRequest) UnmarshalJSON(b []byte) error {
-	return apitypes.DecodeFields(b, s, apitypes.Fields{"ID": nil, "CreateIndex": nil, "ModifyIndex": nil, "*": &s.ignored})
+	lenient := apitypes.Fields{"*": &s.ignored}
+	return apitypes.DecodeFields(b, s, lenient, apitypes.Fields{
+		"ServiceChecks": &strictList[kv.ServiceCheck]{&s.ServiceChecks, apitypes.MaxElements, lenient},
+		"ID":            nil, "CreateIndex": nil, "ModifyIndex": nil,
+	})
 }
 
 // decodeSession decodes the request body and warns about ignored fields.
 func (c *call) decodeSession() (req sessionRequest, err error) {
 	err = c.decodeOptional(&req)
-	for _, s := range req.ServiceChecks {
-		req.ignored = append(req.ignored, s.ignored...)
-	}
 	for _, field := range req.ignored {
 		c.warn("ignored: " + field)
 	}
 	return req, err
-}
-
-// sessionCheck is a kv.ServiceCheck in a request.
-type sessionCheck struct {
-	kv.ServiceCheck
-	ignored apitypes.IgnoredFields
-}
-
-// UnmarshalJSON decodes the fields with apitypes.DecodeFields.
-func (s *sessionCheck) UnmarshalJSON(b []byte) error {
-	return apitypes.DecodeFields(b, s, apitypes.Fields{"*": &s.ignored})
 }
 
 // lockDelay is the LockDelay field of a request. As in Consul, numbers below 1000 are
@@ -214,8 +204,8 @@ func (a *API) newSession(c *call, req sessionRequest) (*kv.Session, error) {
 	if req.LockDelay != nil {
 		session.LockDelay = time.Duration(*req.LockDelay)
 	}
-	for _, s := range req.ServiceChecks {
-		session.ServiceChecks = append(session.ServiceChecks, s.ServiceCheck)
+	if len(req.ServiceChecks) > 0 {
+		session.ServiceChecks = req.ServiceChecks
 	}
 	switch {
 	case session.Behavior != kv.BehaviorRelease && session.Behavior != kv.BehaviorDelete:

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -318,31 +319,32 @@ type txnCheck struct {
 
 // decodeTxn decodes the body of a transaction.
 func decodeTxn(b []byte) ([]txnOp, error) {
-	var raw []json.RawMessage
-	if err := json.Unmarshal(b, &raw); err != nil {
-		if typeErr := (*json.UnmarshalTypeError)(nil); errors.As(err, &typeErr) {
+	if b = bytes.TrimSpace(b); !json.Valid(b) || b[0] != '[' {
+		var typeErr *json.UnmarshalTypeError
+		if err := json.Unmarshal(b, &[]txnOp{}); errors.As(err, &typeErr) {
 			return nil, Invalidf("Failed to parse body: expected a list of operations, got %s", typeErr.Value)
+		} else if err != nil {
+			return nil, Invalidf("Failed to parse body: %v", err)
 		}
-		return nil, Invalidf("Failed to parse body: %v", err)
+		return nil, nil // null
 	}
-	if len(raw) > state.MaxOperations {
-		return nil, tooLargef("Transaction contains too many operations (%d > %d)", len(raw), state.MaxOperations)
+	n, err := apitypes.Count(b, state.MaxOperations)
+	if err != nil {
+		return nil, tooLargef("Transaction contains too many operations (%d > %d)", n, state.MaxOperations)
 	}
-	ops := make([]txnOp, len(raw))
-	for i, op := range raw {
-		if err := ops[i].decode(op); err != nil {
-			return nil, Invalidf("Failed to parse body: operation %d: %v", i, err)
+	ops := make([]txnOp, 0, n)
+	for _, item := range apitypes.Elements(b) {
+		var op txnOp
+		if err := apitypes.DecodeFields(item, &op); err != nil {
+			return nil, Invalidf("Failed to parse body: operation %d: %v", len(ops), err)
 		}
+		ops = append(ops, op)
 	}
 	return ops, nil
 }
 
 // The decoders below accept the same field spellings as Consul. They treat null as an
 // omitted field.
-
-func (op *txnOp) decode(b []byte) error {
-	return apitypes.DecodeFields(b, op)
-}
 
 // UnmarshalJSON decodes an operation on a key.
 func (k *txnKV) UnmarshalJSON(b []byte) error {

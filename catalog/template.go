@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"praetor/internal/lib/pattern"
 )
 
 // A template is a prepared query with variables in its strings. It matches every name
@@ -34,7 +36,7 @@ func CompileRegexp(re string) (*regexp.Regexp, error) {
 	if re == "" {
 		return nil, nil
 	}
-	compiled, err := regexp.Compile(re)
+	compiled, err := pattern.Compile(re)
 	if err != nil {
 		return nil, fmt.Errorf("%w: Template.Regexp: %v", ErrInvalid, err)
 	}

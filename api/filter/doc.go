@@ -78,6 +78,7 @@
 // # Limits
 //
 // An expression may be at most MaxLength bytes long. Negations, parentheses and braces
-// may nest up to MaxDepth levels, and quantifiers up to MaxQuantifiers. A match takes
-// time linear in the length of the string it tests, even for regular expressions.
+// may nest up to MaxDepth levels, and quantifiers up to MaxQuantifiers. All regular
+// expressions of a filter share one memory budget. A match takes time linear in the
+// length of the string it tests, even for regular expressions.
 package filter

@@ -2,6 +2,7 @@ package filter
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,6 +50,8 @@ type match struct {
 	path        []segment
 	value       string // unused by opIsEmpty and opQuantify
 	valuePos    int
+	pattern     *regexp.Regexp // for opMatches: the compiled value, unless patternErr is set
+	patternErr  error
 	compileBody func(elem, key, value Field[*scope]) (test[*scope], error) // for opQuantify: compiles the per-element test
 }
 

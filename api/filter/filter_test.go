@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"praetor/api/filter"
+	"praetor/internal/dev/cost"
 	"praetor/internal/dev/script"
 )
 
@@ -179,4 +180,23 @@ func BenchmarkKeep(b *testing.B) {
 			keep(a)
 		}
 	}
+}
+
+// FuzzCost checks the memory for compiling and running a filter that repeats one term.
+func FuzzCost(f *testing.F) {
+	for _, term := range []string{
+		"Name matches `(aaaaaaaaaa){1000}`", "Name matches `\\pL`", "Name matches `^a?b?c?$`", "Name matches ``", `"/Name"==a`,
+		"Homes.a.Country==a", "any Young as y{all y.Foods as i,f{f==a}}", "((((((((Legs==1))))))))",
+	} {
+		f.Add(term, uint16(filter.MaxLength))
+	}
+	f.Fuzz(func(t *testing.T, term string, n uint16) {
+		text := strings.Repeat(term+" or ", min(int(n), max(0, filter.MaxLength/(len(term)+4)-1))) + term
+		cost.Check(t, text, func() int {
+			if keep, err := filter.New(text, animalSchema); err == nil {
+				keep(zoo[0])
+			}
+			return len(text)
+		})
+	})
 }

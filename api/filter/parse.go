@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"praetor/internal/lib/pattern"
 )
 
 // Parse parses an expression. Any error is an *Error.
@@ -28,6 +30,7 @@ type parser struct {
 	text            string
 	offset          int
 	quantifierDepth int
+	patterns        pattern.Budget // shared by all regular expressions
 }
 
 // operatorWords are the keywords that can start an operator.
@@ -190,6 +193,9 @@ func (p *parser) parseMatch() (node, error) {
 	if err != nil {
 		return nil, err
 	}
+	if m.op == opMatches {
+		m.pattern, m.patternErr = p.patterns.Compile(m.value)
+	}
 	return m, m.setSelector(first)
 }
 
@@ -344,17 +350,18 @@ func (p *parser) parseNumber() (string, error) {
 	return p.text[start:p.offset], nil
 }
 
+var unescapePointer = strings.NewReplacer("~1", "/", "~0", "~")
+
 // parsePointer splits a JSON pointer such as "/a/b" into segments. It returns nil if
 // any segment is empty.
 func parsePointer(text string, pos int) []segment {
-	unescape := strings.NewReplacer("~1", "/", "~0", "~")
 	var path []segment
 	pos++ // skip the opening quote
 	for name := range strings.SplitSeq(text[1:], "/") {
 		if name == "" {
 			return nil
 		}
-		path = append(path, segment{unescape.Replace(name), pos + 1})
+		path = append(path, segment{unescapePointer.Replace(name), pos + 1})
 		pos += 1 + len(name)
 	}
 	return path

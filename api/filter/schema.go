@@ -3,7 +3,6 @@ package filter
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -85,15 +84,14 @@ func compileAll[T any](list []node, fields Schema[T], bound *binding) ([]test[T]
 
 // compile compiles m using the field named by m.path[depth].
 func (s Schema[T]) compile(m *match, depth int) (test[T], error) {
+	if depth < len(m.path) && s[m.path[depth].name] != nil {
+		return s[m.path[depth].name](m, depth+1)
+	}
 	names := strings.Join(slices.Sorted(maps.Keys(s)), ", ")
 	if depth == len(m.path) {
 		return nil, &Error{m.path[depth-1].pos, fmt.Sprintf("expected one of the fields of %s: %s", joinPath(m.path), names)}
 	}
-	field, ok := s[m.path[depth].name]
-	if !ok {
-		return nil, &Error{m.path[depth].pos, fmt.Sprintf("expected one of the fields %s, found %q", names, m.path[depth].name)}
-	}
-	return field(m, depth+1)
+	return nil, &Error{m.path[depth].pos, fmt.Sprintf("expected one of the fields %s, found %q", names, m.path[depth].name)}
 }
 
 // Text returns a string field.
@@ -250,11 +248,10 @@ func (m *match) compileString() (func(string) bool, error) {
 	case opIsEmpty:
 		return func(s string) bool { return s == "" }, nil
 	case opMatches:
-		re, err := regexp.Compile(m.value)
-		if err != nil {
-			return nil, &Error{m.valuePos, "expected a regular expression (RE2): " + err.Error()}
+		if m.patternErr != nil {
+			return nil, &Error{m.valuePos, "expected a regular expression (RE2): " + m.patternErr.Error()}
 		}
-		return re.MatchString, nil
+		return m.pattern.MatchString, nil
 	}
 	return func(s string) bool { return s == m.value }, nil
 }

@@ -10,6 +10,7 @@ import (
 	"math"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -26,44 +27,54 @@ import (
 // An unknown field is an error, because ignoring a misspelled field could make a
 // request delete or replace more than intended. If a field appears twice, the last
 // value wins. null is treated as an empty object.
+//
+// Memory use is proportional to len(b), except that each of up to MaxElements objects
+// in a list takes the size of its struct.
 func DecodeFields(b []byte, v any, extra ...Fields) error {
-	if string(b) == "null" { // Go and other languages encode a nil map or pointer as null
+	if b = bytes.Trim(b, space); string(b) == "null" { // Go and other languages encode a nil map or pointer as null
 		return nil
 	}
-	dec := json.NewDecoder(bytes.NewReader(b))
-	if t, err := dec.Token(); err != nil || t != json.Delim('{') {
-		return fmt.Errorf("expected an object, got %.20s", redact.Strict(string(b)))
+	if !json.Valid(b) || b[0] != '{' {
+		return fmt.Errorf("expected an object, got %.20s", excerpt(b))
 	}
-	dst := decodeTarget{reflect.ValueOf(v).Elem(), extra}
-	for dec.More() {
-		token, err := dec.Token()
-		if err != nil {
-			return err
-		}
-		var value json.RawMessage
-		if err := dec.Decode(&value); err != nil {
-			return err
-		}
-		name := token.(string) // the tokenizer returns names as strings
-		target, known := dst.find(name)
+	if _, depth := scanValue(b); depth > MaxDepth {
+		return fmt.Errorf("objects and lists are nested more than %d levels deep", MaxDepth)
+	}
+	if _, err := Count(b, MaxElements); err != nil {
+		return err
+	}
+	// Decode only the last value of each field. Otherwise, repeating a field would
+	// multiply the limits.
+	dst, members := decodeTarget{reflect.ValueOf(v).Elem(), extra}, make([]member, 0, 32)
+	for quoted, value := range Elements(b) {
+		name := unquote(quoted)
+		key, target := dst.find(name)
 		switch ignored := dst.ignoredFields(); {
-		case !known && ignored != nil:
-			*ignored = append(*ignored, dst.unknownFieldError(name).Error())
-			continue
-		case !known:
+		case key == "" && ignored == nil:
 			return dst.unknownFieldError(name)
-		case target == Unsupported && ignored != nil && Unsupported.UnmarshalJSON(value) != nil:
-			*ignored = append(*ignored, fmt.Sprintf("unsupported field %.40q", name))
-			continue
-		case target == nil || string(value) == "null": // null is the same as omitting the field
-			continue
+		case key == "" || target == Unsupported && ignored != nil && !isEmpty(value):
+			ignored.add(dst, name, key != "")
+		case target != nil && string(value) != "null": // null is the same as omitting the field
+			members = append(slices.DeleteFunc(members, func(m member) bool { return m.key == key }), member{name, key, value, target})
 		}
-		if err := decodeValue(value, target); err != nil {
-			return wrapFieldError(name, err)
+	}
+	for _, m := range members {
+		if err := decodeValue(m.value, reflect.ValueOf(m.target).Elem()); err != nil {
+			return wrapFieldError(m.name, err)
 		}
 	}
 	return nil
 }
+
+// A member is a field of a JSON object that is yet to be decoded.
+type member struct {
+	name, key string // as spelled in the object, and as declared
+	value     []byte
+	target    any
+}
+
+// excerpt returns the start of an invalid value for an error message, without secrets.
+func excerpt(b []byte) string { return redact.Strict(string(b[:min(len(b), 4<<10)])) }
 
 // Fields describes JSON fields that the target struct lacks or that need custom
 // decoding. Each value is a pointer to decode the field into, or nil to ignore the
@@ -71,10 +82,20 @@ func DecodeFields(b []byte, v any, extra ...Fields) error {
 // that they have read.
 type Fields map[string]any
 
-// IgnoredFields collects a description of each unknown or unsupported field. If a
-// Fields map has the key "*" with an *IgnoredFields value, DecodeFields records such
+// IgnoredFields collects descriptions of the first few unknown or unsupported fields. If
+// a Fields map has the key "*" with an *IgnoredFields value, DecodeFields records such
 // fields there instead of rejecting them.
 type IgnoredFields []string
+
+func (f *IgnoredFields) add(dst decodeTarget, name string, known bool) {
+	switch {
+	case len(*f) == 8:
+	case known:
+		*f = append(*f, fmt.Sprintf("unsupported field %.40q", name))
+	default:
+		*f = append(*f, dst.unknownFieldError(name).Error())
+	}
+}
 
 func (d decodeTarget) ignoredFields() *IgnoredFields {
 	for _, f := range d.extra {
@@ -97,33 +118,34 @@ type decodeTarget struct {
 	extra []Fields // take precedence over the struct's own fields
 }
 
-// find returns the decoding target for a field name in any accepted spelling.
-func (d decodeTarget) find(name string) (target any, known bool) {
+// find returns the declared name and the decoding target of a field name in any accepted
+// spelling. The key is "" if the field is unknown.
+func (d decodeTarget) find(name string) (key string, target any) {
+	folded := strings.ReplaceAll(name, "_", "")
 	for _, f := range d.extra {
-		if n, ok := matchKey(f, name); ok && n != "*" {
-			return f[n], true
+		if key := matchKey(f, folded); key != "" && key != "*" {
+			return key, f[key]
 		}
 	}
 	fields := fieldsOf(d.v.Type())
-	if n, ok := matchKey(fields, name); ok {
-		return d.v.FieldByIndex(fields[n]).Addr().Interface(), true
+	if key := matchKey(fields, folded); key != "" {
+		return key, d.v.FieldByIndex(fields[key]).Addr().Interface()
 	}
-	n, ok := matchKey(commonFields, name)
-	return commonFields[n], ok
+	key = matchKey(commonFields, folded)
+	return key, commonFields[key]
 }
 
-// matchKey returns the key of m that name is a spelling of.
-func matchKey[V any](m map[string]V, name string) (key string, ok bool) {
+// matchKey returns the key of m that equals name, ignoring case, or "".
+func matchKey[V any](m map[string]V, name string) string {
 	if _, ok := m[name]; ok {
-		return name, true
+		return name
 	}
-	name = strings.ReplaceAll(name, "_", "")
 	for key := range m {
 		if strings.EqualFold(key, name) {
-			return key, true
+			return key
 		}
 	}
-	return "", false
+	return ""
 }
 
 // structFields caches the results of fieldsOf, by type.
@@ -164,22 +186,6 @@ func (d decodeTarget) unknownFieldError(name string) error {
 		hint = ": expected " + strings.Join(names, ", ")
 	}
 	return fmt.Errorf("unknown field %.40q%s", name, hint)
-}
-
-// decodeValue is like json.Unmarshal, but rejects unknown fields.
-func decodeValue(b []byte, target any) error {
-	if _, isUnmarshaler := target.(json.Unmarshaler); isUnmarshaler || b[0] != '{' {
-		return json.Unmarshal(b, target)
-	}
-	dec := json.NewDecoder(bytes.NewReader(b))
-	dec.DisallowUnknownFields()
-	err := dec.Decode(target)
-	if err != nil {
-		if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
-			return fmt.Errorf("unknown field %.40s", name)
-		}
-	}
-	return err
 }
 
 // FoldName returns the case-folded form of a field name, without underscores. It is the
@@ -238,25 +244,22 @@ func (d Duration) MarshalJSON() ([]byte, error) { return json.Marshal(d.String()
 
 // UnmarshalJSON decodes a duration from a string or a number.
 func (d *Duration) UnmarshalJSON(b []byte) error {
-	var s string
-	var n int64
-	var f float64
-	switch {
-	case json.Unmarshal(b, &n) == nil:
+	if string(b) == `""` || string(b) == "null" {
+		return nil
+	}
+	if json.Valid(b) && b[0] == '"' {
+		if parsed, err := time.ParseDuration(unquote(b)); err == nil {
+			*d = Duration(parsed)
+			return nil
+		}
+	} else if n, err := strconv.ParseInt(string(b), 10, 64); err == nil {
 		*d = Duration(n)
 		return nil
-	case json.Unmarshal(b, &f) == nil && math.Abs(f) < math.MaxInt64: // for example, 1e9
+	} else if f, err := strconv.ParseFloat(string(b), 64); err == nil && math.Abs(f) < math.MaxInt64 { // for example, 1e9
 		*d = Duration(f)
 		return nil
-	case json.Unmarshal(b, &s) == nil && s == "":
-		return nil
 	}
-	parsed, err := time.ParseDuration(s)
-	if err != nil {
-		return fmt.Errorf(`invalid duration %.40s, expected a value such as "10s"`, redact.Strict(string(b)))
-	}
-	*d = Duration(parsed)
-	return nil
+	return fmt.Errorf(`invalid duration %.40s, expected a value such as "10s"`, excerpt(b))
 }
 
 // unsupportedField is the decoding target for a field of a feature that Praetor does
@@ -270,11 +273,7 @@ var Unsupported = new(unsupportedField)
 
 // UnmarshalJSON accepts only empty values, as defined by isEmpty.
 func (*unsupportedField) UnmarshalJSON(b []byte) error {
-	var v any
-	if err := json.Unmarshal(b, &v); err != nil {
-		return err
-	}
-	if !isEmpty(v) {
+	if !isEmpty(b) {
 		return errors.New("is not supported by this version")
 	}
 	return nil
@@ -285,17 +284,17 @@ func (*unsupportedField) UnmarshalJSON(b []byte) error {
 // they have read, and Consul returns {"Proxy": {"Mode": ""}} and {"Connect": {"Native":
 // false}} for a service outside the mesh. The one exception is an empty sidecar object,
 // which requests a sidecar.
-func isEmpty(v any) bool {
-	switch v := v.(type) {
-	case map[string]any:
-		for name, value := range v {
-			if !isEmpty(value) || value != nil && FoldName(name) == "sidecarservice" {
+func isEmpty(b []byte) bool {
+	switch b[0] {
+	case '{', '[':
+		for name, value := range Elements(b) {
+			if name == nil || !isEmpty(value) || value[0] != 'n' && FoldName(unquote(name)) == "sidecarservice" {
 				return false
 			}
 		}
 		return true
-	case []any:
-		return len(v) == 0
+	case '"':
+		return len(b) == 2 || string(b) == `"default"`
 	}
-	return v == nil || v == "" || v == false || v == 0.0 || v == "default"
+	return b[0] == 'n' || b[0] == 'f' || len(bytes.Trim(b, "-0.")) == 0
 }

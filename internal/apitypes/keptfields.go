@@ -64,13 +64,12 @@ type metaField struct {
 // UnmarshalJSON checks the value against the field's type, and stores it unless it is empty.
 func (f *metaField) UnmarshalJSON(b []byte) error {
 	if IsMeshField(f.name) {
-		var v any
-		if err := json.Unmarshal(b, &v); err != nil || isEmpty(v) {
-			return err
+		if isEmpty(b) {
+			return nil
 		}
 	} else {
 		v := reflect.New(f.typ)
-		if err := decodeValue(b, v.Interface()); err != nil || v.Elem().IsZero() {
+		if err := decodeValue(b, v.Elem()); err != nil || v.Elem().IsZero() {
 			return err
 		}
 	}

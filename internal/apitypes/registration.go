@@ -1,15 +1,14 @@
 package apitypes
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 	"strings"
 
 	"praetor/catalog"
-	"praetor/internal/lib/redact"
 )
 
 // CatalogRegistration is the body of PUT /v1/catalog/register.
@@ -63,12 +62,13 @@ func (s *CatalogServiceBody) UnmarshalJSON(b []byte) error {
 
 // UnmarshalJSON accepts the same field spellings as Consul.
 func (c *CatalogCheckBody) UnmarshalJSON(b []byte) error {
-	return DecodeFields(b, c, Fields{
-		"Definition":  (*externalDefinition)(&c.Definition),
-		"CreateIndex": nil, "ServiceName": nil, "ServiceTags": nil, "ExposedPort": nil,
-		// One Java client also sends the fields of an agent check definition.
-		"ID": nil, "Script": nil, "HTTP": nil, "TCP": nil, "TTL": nil, "DeregisterCriticalServiceAfter": nil,
-	})
+	return DecodeFields(b, c, Fields{"Definition": (*externalDefinition)(&c.Definition)}, unusedCatalogCheckFields)
+}
+
+var unusedCatalogCheckFields = Fields{
+	"CreateIndex": nil, "ServiceName": nil, "ServiceTags": nil, "ExposedPort": nil,
+	// One Java client also sends the fields of an agent check definition.
+	"ID": nil, "Script": nil, "HTTP": nil, "TCP": nil, "TTL": nil, "DeregisterCriticalServiceAfter": nil,
 }
 
 // MarshalJSON encodes Definition as a JSON object rather than as a string.
@@ -163,31 +163,29 @@ func (d *ServiceDefinition) UnmarshalJSON(b []byte) error {
 	var singleCheck []CheckDefinition
 	err := DecodeFields(b, d, keptFieldTargets(&d.Meta), Fields{
 		"Check": (*checkList)(&singleCheck), "Checks": (*checkList)(&d.Checks),
-		"Port": &lenientValue{&d.Port}, "Meta": &lenientValue{&d.Meta}, "TaggedAddresses": &lenientValue{&d.TaggedAddresses},
-		"Weights":        &lenientValue{&d.Weights},
-		"ServiceWeights": &lenientValue{&d.Weights}, // the spelling that Java clients use
+		"ServiceWeights": &d.Weights, // the spelling that Java clients use
 		// Clients send these back with a service that they have read.
 		"Service": nil, "Datacenter": nil, "ContentHash": nil, "CreateIndex": nil, "ModifyIndex": nil,
 		"ProxyDestination": nil, "Native": nil, // from early versions of the service mesh
 	})
 	// Some clients send an empty check for a service without checks.
-	d.Checks = slices.DeleteFunc(append(singleCheck, d.Checks...), func(c CheckDefinition) bool { return reflect.ValueOf(c).IsZero() })
+	d.Checks = slices.DeleteFunc(slices.Insert(d.Checks, 0, singleCheck...), func(c CheckDefinition) bool { return reflect.ValueOf(&c).Elem().IsZero() })
+	if len(d.Checks) == 0 {
+		d.Checks = nil
+	}
 	return err
 }
 
 // UnmarshalJSON behaves like [ServiceDefinition.UnmarshalJSON].
 func (d *CheckDefinition) UnmarshalJSON(b []byte) error {
-	return DecodeFields(b, d, Fields{
-		"CheckID": &d.ID, "ScriptArgs": &d.Args,
-		"Header": &lenientValue{&d.Header}, "OutputMaxSize": &lenientValue{&d.OutputMaxSize},
-		"SuccessBeforePassing":   &lenientValue{&d.SuccessBeforePassing},
-		"FailuresBeforeWarning":  &lenientValue{&d.FailuresBeforeWarning},
-		"FailuresBeforeCritical": &lenientValue{&d.FailuresBeforeCritical},
-		"OSService":              Unsupported,
-		// Clients send these back with a check that they have read.
-		"Node": nil, "Output": nil, "ServiceName": nil, "ServiceTags": nil, "Type": nil, "ExposedPort": nil,
-		"Definition": nil, "CreateIndex": nil, "ModifyIndex": nil, "ProxyHTTP": nil,
-	})
+	return DecodeFields(b, d, Fields{"CheckID": &d.ID, "ScriptArgs": &d.Args}, unusedCheckFields)
+}
+
+var unusedCheckFields = Fields{
+	"OSService": Unsupported,
+	// Clients send these back with a check that they have read.
+	"Node": nil, "Output": nil, "ServiceName": nil, "ServiceTags": nil, "Type": nil, "ExposedPort": nil,
+	"Definition": nil, "CreateIndex": nil, "ModifyIndex": nil, "ProxyHTTP": nil,
 }
 
 // checkList decodes either a list of checks or a single check.
@@ -197,41 +195,7 @@ func (l *checkList) UnmarshalJSON(b []byte) error {
 	if b[0] != '[' {
 		b = slices.Concat([]byte("["), b, []byte("]"))
 	}
-	*l = nil
-	return json.Unmarshal(b, (*[]CheckDefinition)(l))
-}
-
-// lenientValue decodes a value into target. It also accepts the forms that templates
-// and HCL converters produce: 80.0 for 80, and a one-element list in place of an
-// object.
-type lenientValue struct{ target any }
-
-func (l *lenientValue) UnmarshalJSON(b []byte) error {
-	var v any
-	if err := json.Unmarshal(b, &v); err != nil {
-		return err
-	}
-	b, err := json.Marshal(unwrapSingletons(v))
-	if err != nil {
-		return err
-	}
-	return decodeValue(b, l.target)
-}
-
-// unwrapSingletons recursively replaces each list that contains a single object with
-// that object.
-func unwrapSingletons(v any) any {
-	switch v := v.(type) {
-	case []any:
-		if len(v) == 1 && reflect.ValueOf(v[0]).Kind() == reflect.Map {
-			return unwrapSingletons(v[0])
-		}
-	case map[string]any:
-		for key := range v {
-			v[key] = unwrapSingletons(v[key])
-		}
-	}
-	return v
+	return decodeList(b, reflect.ValueOf(l).Elem())
 }
 
 // Spec converts the definition to a catalog service. The weights are zero if the
@@ -272,41 +236,56 @@ type externalFields struct {
 
 // UnmarshalJSON decodes an object or null.
 func (d *externalDefinition) UnmarshalJSON(b []byte) error {
-	var fields map[string]json.RawMessage
-	if err := json.Unmarshal(b, &fields); err != nil {
-		return fmt.Errorf("expected an object, got %.40s", redact.Strict(string(b)))
+	if b[0] != '{' {
+		return fmt.Errorf("expected an object, got %.40s", excerpt(b))
+	}
+	n, err := Count(b, MaxElements)
+	if err != nil || n == 0 {
+		return err
 	}
 	var typed externalFields
-	dst := decodeTarget{v: reflect.ValueOf(&typed).Elem()}
-	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		target, typedJSON := dst.find(strings.TrimSuffix(name, "Duration")) // "IntervalDuration" is "Interval"
-		if !typedJSON {
-			continue
+	dst, fields := decodeTarget{v: reflect.ValueOf(&typed).Elem()}, make([]rawField, 0, n)
+	for quoted, value := range Elements(b) {
+		name := unquote(quoted)
+		key, target := dst.find(strings.TrimSuffix(name, "Duration")) // "IntervalDuration" is "Interval"
+		if key == "" {
+			fields = append(fields, rawField{quoted, value})
+		} else if target != nil {
+			if err := decodeValue(value, reflect.ValueOf(target).Elem()); err != nil {
+				return wrapFieldError(name, err)
+			}
 		}
-		if err := json.Unmarshal(fields[name], target); err != nil && target != nil {
-			return wrapFieldError(name, err)
-		}
-		delete(fields, name)
 	}
-	typedJSON, err := json.Marshal(typed)
+	typedJSON, err := json.Marshal(&typed)
 	if err != nil {
 		return err
 	}
-	if err := json.Unmarshal(typedJSON, &fields); err != nil {
-		return err
+	for quoted, value := range Elements(typedJSON) {
+		fields = append(fields, rawField{quoted, value})
 	}
 	if len(fields) == 0 {
 		return nil
 	}
-	encoded, err := json.Marshal(fields)
-	*d = externalDefinition(encoded)
+	slices.SortStableFunc(fields, func(f, g rawField) int { return bytes.Compare(f.name, g.name) })
+	object := append(make([]byte, 0, len(b)+len(typedJSON)), '{')
+	for i, f := range fields {
+		if i+1 == len(fields) || !bytes.Equal(f.name, fields[i+1].name) { // the last value wins
+			object = append(append(append(append(object, f.name...), ':'), f.value...), ',')
+		}
+	}
+	object[len(object)-1] = '}'
+	compact, err := json.Marshal(json.RawMessage(object))
+	*d = externalDefinition(compact)
 	return err
 }
+
+// A rawField is a field of a JSON object, with the name still quoted.
+type rawField struct{ name, value []byte }
 
 // CheckType returns the Type of a check with the given definition, or "" if it cannot
 // be determined.
 func CheckType(definition string) string {
-	var f externalFields
+	var f struct{ HTTP, TCP, UDP, GRPC string }
 	switch {
 	case definition == "" || json.Unmarshal([]byte(definition), &f) != nil:
 	case f.HTTP != "":

@@ -1,12 +1,12 @@
 package telemetry
 
 import (
-	"regexp"
 	"slices"
 	"sync"
 
 	"praetor/api"
 	"praetor/catalog"
+	"praetor/internal/lib/pattern"
 	"praetor/swim"
 )
 
@@ -73,6 +73,6 @@ func matches(filter, s string) bool {
 	if filter == "" {
 		return true
 	}
-	re, err := regexp.Compile(filter)
+	re, err := pattern.Compile(filter)
 	return err == nil && re.MatchString(s)
 }

@@ -32,7 +32,7 @@ func readLayers(text string) map[string]int {
 // cores lists the packages that are deterministic state machines, or helpers for them.
 // Their subdirectories are not cores unless they are also listed.
 var cores = []string{
-	"raft", "internal/smallraft", "swim", "swim/coordinate", "swim/keyring", "kv", "catalog", "internal/state", "internal/history", "internal/acl", "internal/lib/hcl", "internal/lib/spelling", "internal/server", "internal/agenttags", "internal/serverlist", "internal/security", "internal/guard", "internal/lib/shell", "internal/wan", "internal/iopolicy/blocking", "internal/iopolicy/join", "internal/iopolicy/forward", "internal/lib/radix", "internal/lib/wire", "internal/lib/tracepoint", "internal/localcatalog", "sim/disk",
+	"raft", "internal/smallraft", "swim", "swim/coordinate", "swim/keyring", "kv", "catalog", "internal/state", "internal/history", "internal/acl", "internal/lib/hcl", "internal/lib/spelling", "internal/lib/pattern", "internal/server", "internal/agenttags", "internal/serverlist", "internal/security", "internal/guard", "internal/lib/shell", "internal/wan", "internal/iopolicy/blocking", "internal/iopolicy/join", "internal/iopolicy/forward", "internal/lib/radix", "internal/lib/wire", "internal/lib/tracepoint", "internal/localcatalog", "sim/disk",
 }
 
 func isCore(dir string) bool { return slices.Contains(cores, dir) }
@@ -49,8 +49,9 @@ var simulatorRunners = []string{"sim/search", "sim/shrink", "sim/command", "sim/
 
 // allowedImports lists deliberate exceptions to the layering.
 var allowedImports = map[string][]string{
-	"sim/disk":        {"raft/wal"},          // implements the log's Disk interface
-	"swim/coordinate": {"internal/lib/wire"}, // wire is in the lowest layer
+	"sim/disk":        {"raft/wal"},             // implements the log's Disk interface
+	"api/filter":      {"internal/lib/pattern"}, // pattern is in the lowest layer
+	"swim/coordinate": {"internal/lib/wire"},    // wire is in the lowest layer
 }
 
 // allowedTestImports lists additional exceptions for tests.

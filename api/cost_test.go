@@ -1,0 +1,214 @@
+package api_test
+
+import (
+	"context"
+	"fmt"
+	"net/http/httptest"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"praetor/api"
+	"praetor/catalog"
+	"praetor/internal/apitypes"
+	"praetor/internal/dev/cost"
+	"praetor/internal/dev/testdepth"
+	"praetor/internal/state"
+)
+
+// sendAnonymously sends a request without a token, and checks its cost. The request is
+// canceled from the start, so that streams and blocking queries end.
+func sendAnonymously(t testing.TB, a *api.API, method, target, body string) *httptest.ResponseRecorder {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	r, rec := httptest.NewRequestWithContext(ctx, method, target, strings.NewReader(body)), httptest.NewRecorder()
+	cost.Check(t, fmt.Sprintf("%s %.70s %.120s", method, target, body), func() int {
+		a.ServeHTTP(rec, r)
+		return len(target) + len(body) + rec.Body.Len()
+	})
+	return rec
+}
+
+// repeat joins n copies of item with commas. Each # becomes the number of the copy.
+func repeat(n int, item string) string {
+	if !strings.Contains(item, "#") {
+		return strings.Repeat(item+",", n-1) + item
+	}
+	items := make([]string, n)
+	for i := range items {
+		items[i] = strings.ReplaceAll(item, "#", strconv.FormatInt(int64(i), 36))
+	}
+	return strings.Join(items, ",")
+}
+
+// costlyValues returns JSON values of about n elements that are large once decoded.
+func costlyValues(n int) (values []string) {
+	for _, item := range []string{`{}`, `null`, `0`, `""`, `"\/"`, `[]`, `{"a":0}`} {
+		values = append(values, "["+repeat(n, item)+"]")
+	}
+	for _, item := range []string{`"#":""`, `"#":0`, `"#":{}`, `"#":[""]`, `"":""`} {
+		values = append(values, "{"+repeat(n, item)+"}")
+	}
+	return append(values, strings.Repeat("[", n)+strings.Repeat("]", n), strings.Repeat(`{"":`, n)+"0"+strings.Repeat("}", n),
+		`"`+strings.Repeat("pwd=a ", n)+`"`, `"`+strings.Repeat("\xff\x7f<", n)+`"`)
+}
+
+// A slot is a position in a request body: the JSON before and after a value.
+type slot struct{ before, after string }
+
+func (s slot) fill(value string) string { return s.before + value + s.after }
+
+var expectedFields = regexp.MustCompile(`"qqqqqqqq\\?": expected ([\w, ]+)`)
+
+// findSlots returns s and all fields below it. It learns the names from the message about
+// an unknown field, so that new routes and fields are covered without being listed.
+func findSlots(send func(body string) *httptest.ResponseRecorder, s slot) []slot {
+	slots := []slot{s}
+	for _, in := range []slot{{s.before + "[", "]" + s.after}, s} {
+		rec := send(in.fill(`{"qqqqqqqq":0}`))
+		if m := expectedFields.FindStringSubmatch(rec.Body.String() + rec.Header().Get("Warning")); m != nil {
+			for name := range strings.SplitSeq(m[1], ", ") {
+				slots = append(slots, findSlots(send, slot{in.before + `{"` + name + `":`, "}" + in.after})...)
+			}
+			break
+		}
+	}
+	return slots
+}
+
+// costlyBodies returns bodies that have costly values in a slot: one large value, or
+// small ones in each element of an enclosing list, or in repetitions of the field.
+func costlyBodies(s slot) (bodies []string) {
+	const size = 500_000
+	for _, value := range slices.Concat(largeValues, valuesAtLimit) {
+		bodies = append(bodies, s.fill(value))
+	}
+	if i := strings.LastIndex(s.before, `{"`); i >= 0 {
+		for _, value := range []string{`{}`, `[{}]`, `"1s"`, valuesAtLimit[0]} {
+			member := s.before[i+1:] + value
+			bodies = append(bodies, s.before[:i+1]+repeat(min(size/len(member), apitypes.MaxElements), member)+s.after)
+		}
+	}
+	if i, j := strings.Index(s.before, "["), strings.LastIndex(s.after, "]"); i >= 0 {
+		limit := apitypes.MaxElements
+		if i == 0 {
+			limit = state.MaxOperations
+		}
+		for _, value := range append(costlyValues(size/limit/8), `{}`, `"1s"`, `true`, `1`) {
+			element := s.before[i+1:] + value + s.after[:j]
+			bodies = append(bodies, s.before[:i+1]+repeat(min(size/len(element), limit), element)+s.after[j:])
+		}
+	}
+	return bodies
+}
+
+var largeValues, valuesAtLimit = costlyValues(60_000), costlyValues(apitypes.MaxElements)
+
+// costlyPatterns are short regular expressions with large programs.
+var costlyPatterns = []string{
+	"(" + strings.Repeat("a", 100) + "){1000}", "(" + strings.Repeat("a", 3000) + "){1000}", strings.Repeat(`\pL`, 2000), strings.Repeat("(a?)", 2000),
+}
+
+// costlyQueries returns query strings of up to 64 KiB for a method.
+func costlyQueries(m api.Method) []string {
+	queries := []string{strings.ReplaceAll(repeat(9000, "abc#"), ",", "&"), strings.ReplaceAll(repeat(250, "abcde#"), ",", "&")}
+	for _, p := range append(m.Parameters, api.CommonParameters()...) {
+		queries = append(queries, strings.Repeat(p.Name+"=a:b&", 60_000/(len(p.Name)+5)), p.Name+"="+strings.Repeat("pwd=a+", 10_000))
+		for _, re := range costlyPatterns {
+			if p.Name == "filter" {
+				re = "ID matches `" + re + "` or Node matches `" + re + "`"
+			}
+			queries = append(queries, p.Name+"="+url.QueryEscape(re))
+		}
+	}
+	return queries
+}
+
+func TestEveryRouteBoundsItsCost(t *testing.T) {
+	stride, n := testdepth.Pick(31, 7, 1), 0
+	sampled := func() bool { n++; return n%stride == 0 }
+	for _, w := range []*world{newWorld(), newACLWorld(t.Context(), false, false).bootstrap()} {
+		for _, route := range w.api.Routes() {
+			path := route.Path
+			if strings.HasSuffix(path, "/") {
+				path += "a"
+			}
+			for _, m := range route.Methods {
+				if sampled() {
+					for _, query := range costlyQueries(m) {
+						sendAnonymously(t, w.api, m.Name, path+"?"+query, "")
+					}
+				}
+				send := func(body string) *httptest.ResponseRecorder { return sendAnonymously(t, w.api, m.Name, path, body) }
+				slots := findSlots(send, slot{})
+				if path == "/v1/txn" && len(slots) < 40 {
+					t.Fatalf("found only %d fields of a transaction", len(slots))
+				}
+				for _, s := range slots {
+					if sampled() {
+						for _, body := range costlyBodies(s) {
+							send(body)
+						}
+					}
+				}
+			}
+		}
+	}
+}
+
+// FuzzBodyCost sends a body in which the middle part is repeated.
+func FuzzBodyCost(f *testing.F) {
+	paths := []string{"agent/service/register", "agent/check/register", "catalog/register", "txn", "session/create",
+		"query", "coordinate/update", "acl/login", "internal/acl/authorize", "operator/keyring"}
+	for _, seed := range []struct {
+		path                  uint8
+		before, middle, after string
+		n                     uint32
+	}{
+		{0, `{"Name":"a","Checks":[`, `{}`, `]}`, 340_000}, {0, `{"Name":"a","Checks":[`, `{"TTL":"1s"}`, `]}`, 4096},
+		{0, `{"Name":"a",`, `"Checks":[` + repeat(100, "null") + `]`, `}`, 2000}, {0, `{"Name":"a","Proxy":{`, `"#":{}`, `}}`, 100_000},
+		{1, `{"Name":"a","Header":{`, `"#":[` + repeat(60, `""`) + `]`, `}}`, 4096},
+		{2, `{"Node":"n","Address":"a","Checks":[`, `{"Name":"#","Definition":{` + repeat(100, `"a":0`) + `}}`, `]}`, 1024},
+		{2, `{"Node":"n","Address":"a","Service":{"Service":"s","TaggedAddresses":{`, `"#":{"Address":"` + strings.Repeat("a", 200) + `"}`, `}}}`, 4096},
+		{2, `{"Node":"n","Address":"a","NodeMeta":{`, `"#\n":""`, `}}`, 4096}, {2, `{"Node":"n","Address":"a","Checks":[`, `{"Name":"#","Status":"x"}`, `]}`, 4096},
+		{3, `[`, `0`, `]`, 250_000}, {3, `[{"KV":{"Verb":"set","Key":"a","Value":[`, `1`, `]}}]`, 250_000},
+		{4, `{"ServiceChecks":[`, `{"#":0}`, `]}`, 4096}, {5, `{"Service":{"Service":"a","Failover":{"Targets":[`, `{}`, `]}}}`, 4096},
+		{5, `{"Service":{"Service":"a"},"Template":{"Type":"name_prefix_match","Regexp":"(`, `a`, `){1000}"}}`, 400},
+		{6, `{"Coord":{"Vec":[`, `0`, `]}}`, 400_000}, {7, `{"Meta":{`, `"#":""`, `}}`, 4096}, {8, `[`, `0`, `]`, 400_000},
+	} {
+		f.Add(seed.path, seed.before, seed.middle, seed.after, seed.n)
+	}
+	f.Fuzz(func(t *testing.T, path uint8, before, middle, after string, n uint32) {
+		body := before + repeat(max(1, min(int(n%(1<<20)), 1<<20/(len(middle)+1))), middle) + after
+		// The default policy stops a valid request before its data is stored, which has its own cost.
+		w := newACLWorld(t.Context(), false, false).bootstrap()
+		for _, method := range []string{"PUT", "POST"} {
+			sendAnonymously(t, w.api, method, "/v1/"+paths[int(path)%len(paths)], body)
+		}
+	})
+}
+
+func TestLargestHealthyRequestsAreAccepted(t *testing.T) {
+	service := `{"ID":"s","Service":"s","Tags":[` + repeat(catalog.MaxTags, `"t#"`) + `],"Meta":{` + repeat(catalog.MaxMeta, `"k#":"v"`) + `}}`
+	check := `{"Name":"c#","HTTP":"http://10.0.0.1/#","Header":{"A":["b"]},"Interval":"10s","Timeout":"1s"}`
+	names := strings.ReplaceAll(repeat(700, "web-#"), ",", "|")
+	w := newWorld()
+	for _, request := range []string{
+		`PUT agent/service/register {"Name":"a","Checks":[` + repeat(apitypes.MaxElements, check) + `]}`,
+		`PUT catalog/register {"Node":"n","Address":"a","Checks":[` + repeat(catalog.MaxChecks, `{"Name":"c#","Definition":`+check+`}`) + `]}`,
+		`PUT txn [` + repeat(state.MaxOperations, `{"Service":{"Verb":"set","Node":"n","Service":`+service+`}}`) + `]`,
+		`PUT txn [{"KV":{"Verb":"set","Key":"a","Value":[` + repeat(100_000, "255") + `]}}]`,
+		`PUT agent/service/register {"Name":"a","Proxy":{"Upstreams":[` + repeat(1000, `{"DestinationName":"d#","Config":{"a":{"b":[1]}}}`) + `]}}`,
+		`GET health/service/s?` + strings.ReplaceAll(repeat(catalog.MaxTags, "tag=t#"), ",", "&"),
+		`GET catalog/nodes?filter=` + url.QueryEscape("Node matches `(?i)^("+names+")$`"),
+		`GET catalog/nodes?filter=` + url.QueryEscape(strings.ReplaceAll(repeat(200, "Node matches `^(web|db)-#-[0-9]+$`"), ",", " or ")),
+	} {
+		if rec := w.send("", request); rec.Code != 200 {
+			t.Errorf("%.80s: got %d %.200s", request, rec.Code, rec.Body)
+		}
+	}
+}
