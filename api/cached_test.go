@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -200,6 +201,40 @@ func TestCachedResponseAgesAndIsPromptWhileServersHang(t *testing.T) {
 		c.serverHung.Store(false)
 		c.get(cachedWeb, "max-age=1, stale-if-error=600", "MISS", "")
 		c.get(cachedWeb, "", "HIT", "0")
+	})
+}
+
+func TestRequestedEntriesRecoverPromptlyWithoutStampede(t *testing.T) {
+	runCacheTest(t, func(c *clientAgent) {
+		// countStale requests 1,000 entries and returns how many lack the given text.
+		countStale := func(current string) (n int) {
+			for i := range 1000 {
+				if !strings.Contains(get(c.agent, fmt.Sprint(cachedWeb, "&entry=", i)), current) {
+					n++
+				}
+			}
+			return n
+		}
+		countStale("")
+		synctest.Wait()
+		c.serverDown.Store(true)
+		time.Sleep(5 * time.Minute) // the backoff reaches its maximum
+		start, before := time.Now(), c.requests.Load()
+		if n := countStale(`"Port":80`); n > 0 || time.Since(start) > 250*time.Millisecond {
+			t.Errorf("in the outage, %d requests failed, and all took %v; want 0 and at most 250ms", n, time.Since(start))
+		}
+		time.Sleep(10 * time.Second)
+		if n := c.requests.Load() - before; n > 250 {
+			t.Errorf("the server got %d requests in 10 s of outage, want at most 250", n)
+		}
+		time.Sleep(5 * time.Minute)
+		c.register(`{"Node":"n1","Address":"10.0.0.1","Service":{"Service":"web","Port":81}}`)
+		c.serverDown.Store(false)
+		time.Sleep(time.Second)
+		start = time.Now()
+		if n := countStale(`"Port":81`); n > 0 || time.Since(start) > time.Second {
+			t.Errorf("after the outage, %d responses were stale, and all took %v; want 0 and at most 1s", n, time.Since(start))
+		}
 	})
 }
 

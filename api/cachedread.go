@@ -39,6 +39,12 @@ func (a *API) readCached(c *call) (any, error) {
 	}
 	key, r := c.cacheKey()
 	e, _ := a.cache.Get(key)
+	if !e.FailingSince.IsZero() && directives.allowsAge(a.entryAge(e)) { // the servers may be back
+		ctx, cancel := context.WithTimeout(c.r.Context(), revalidateWait)
+		a.cache.Refresh(ctx, key)
+		cancel()
+		e, _ = a.cache.Get(key)
+	}
 	hit := e.Watched && directives.allowsAge(a.entryAge(e))
 	if !hit {
 		sent := time.Now()

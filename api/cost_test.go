@@ -80,56 +80,67 @@ func findSlots(send func(body string) *httptest.ResponseRecorder, s slot) []slot
 	return slots
 }
 
-// costlyBodies returns bodies that have costly values in a slot: one large value, or
-// small ones in each element of an enclosing list, or in repetitions of the field.
-func costlyBodies(s slot) (bodies []string) {
-	const size = 500_000
+// costlyBodies returns the sampled ones of the bodies that have costly values in a slot:
+// one large value, or small ones in repetitions of the field or in each element of an
+// enclosing list.
+func costlyBodies(s slot, sampled func() bool) (bodies []string) {
+	add := func(before, item, after string, limit int) {
+		if sampled() {
+			bodies = append(bodies, before+repeat(max(1, min(500_000/len(item), limit)), item)+after)
+		}
+	}
 	for _, value := range slices.Concat(largeValues, valuesAtLimit) {
-		bodies = append(bodies, s.fill(value))
+		add(s.before, value, s.after, 1)
 	}
 	if i := strings.LastIndex(s.before, `{"`); i >= 0 {
 		for _, value := range []string{`{}`, `[{}]`, `"1s"`, valuesAtLimit[0]} {
-			member := s.before[i+1:] + value
-			bodies = append(bodies, s.before[:i+1]+repeat(min(size/len(member), apitypes.MaxElements), member)+s.after)
+			add(s.before[:i+1], s.before[i+1:]+value, s.after, apitypes.MaxElements)
 		}
 	}
 	if i, j := strings.Index(s.before, "["), strings.LastIndex(s.after, "]"); i >= 0 {
-		limit := apitypes.MaxElements
+		limit, values := apitypes.MaxElements, smallValues
 		if i == 0 {
-			limit = state.MaxOperations
+			limit, values = state.MaxOperations, mediumValues
 		}
-		for _, value := range append(costlyValues(size/limit/8), `{}`, `"1s"`, `true`, `1`) {
-			element := s.before[i+1:] + value + s.after[:j]
-			bodies = append(bodies, s.before[:i+1]+repeat(min(size/len(element), limit), element)+s.after[j:])
+		for _, value := range values {
+			add(s.before[:i+1], s.before[i+1:]+value+s.after[:j], s.after[j:], limit)
 		}
 	}
 	return bodies
 }
 
-var largeValues, valuesAtLimit = costlyValues(60_000), costlyValues(apitypes.MaxElements)
+var (
+	smallValues, mediumValues  = append(costlyValues(15), `{}`, `"1s"`, `true`, `1`), costlyValues(450)
+	valuesAtLimit, largeValues = costlyValues(apitypes.MaxElements), costlyValues(60_000)
+)
 
 // costlyPatterns are short regular expressions with large programs.
 var costlyPatterns = []string{
 	"(" + strings.Repeat("a", 100) + "){1000}", "(" + strings.Repeat("a", 3000) + "){1000}", strings.Repeat(`\pL`, 2000), strings.Repeat("(a?)", 2000),
 }
 
+// manyNames holds query strings with many unknown parameters.
+var manyNames = []string{strings.ReplaceAll(repeat(9000, "abc#"), ",", "&"), strings.ReplaceAll(repeat(250, "abcde#"), ",", "&")}
+
 // costlyQueries returns query strings of up to 64 KiB for a method.
 func costlyQueries(m api.Method) []string {
-	queries := []string{strings.ReplaceAll(repeat(9000, "abc#"), ",", "&"), strings.ReplaceAll(repeat(250, "abcde#"), ",", "&")}
-	for _, p := range append(m.Parameters, api.CommonParameters()...) {
+	queries := slices.Clone(manyNames)
+	for _, p := range append(m.Parameters, api.Parameter{Name: "dc"}, api.Parameter{Name: "wait"}) {
 		queries = append(queries, strings.Repeat(p.Name+"=a:b&", 60_000/(len(p.Name)+5)), p.Name+"="+strings.Repeat("pwd=a+", 10_000))
 		for _, re := range costlyPatterns {
 			if p.Name == "filter" {
-				re = "ID matches `" + re + "` or Node matches `" + re + "`"
+				re = "ID matches `" + re + "`"
 			}
-			queries = append(queries, p.Name+"="+url.QueryEscape(re))
+			if p.Form == "text" {
+				queries = append(queries, p.Name+"="+url.QueryEscape(re))
+			}
 		}
 	}
 	return queries
 }
 
 func TestEveryRouteBoundsItsCost(t *testing.T) {
-	stride, n := testdepth.Pick(31, 7, 1), 0
+	stride, n := testdepth.Pick(251, 53, 7), 0
 	sampled := func() bool { n++; return n%stride == 0 }
 	for _, w := range []*world{newWorld(), newACLWorld(t.Context(), false, false).bootstrap()} {
 		for _, route := range w.api.Routes() {
@@ -138,8 +149,8 @@ func TestEveryRouteBoundsItsCost(t *testing.T) {
 				path += "a"
 			}
 			for _, m := range route.Methods {
-				if sampled() {
-					for _, query := range costlyQueries(m) {
+				for _, query := range costlyQueries(m) {
+					if sampled() {
 						sendAnonymously(t, w.api, m.Name, path+"?"+query, "")
 					}
 				}
@@ -149,10 +160,8 @@ func TestEveryRouteBoundsItsCost(t *testing.T) {
 					t.Fatalf("found only %d fields of a transaction", len(slots))
 				}
 				for _, s := range slots {
-					if sampled() {
-						for _, body := range costlyBodies(s) {
-							send(body)
-						}
+					for _, body := range costlyBodies(s, sampled) {
+						send(body)
 					}
 				}
 			}

@@ -14,6 +14,7 @@ import (
 
 	"praetor/internal/access"
 	"praetor/internal/header"
+	"praetor/internal/lib/panics"
 	"praetor/swim/keyring"
 )
 
@@ -50,7 +51,10 @@ func (k keyRelay) forEachDatacenter(req keyring.Request, step func(dc string, re
 	var wg sync.WaitGroup
 	for i, dc := range k.datacenters {
 		wg.Go(func() {
-			ring, err := step(dc, req)
+			ring, err := func() (_ Keyring, err error) {
+				defer panics.Recover(nil, &err)
+				return step(dc, req)
+			}()
 			if ring.Datacenter = dc; err != nil {
 				ring.Error = strings.TrimPrefix(err.Error(), dc+" (LAN) error: ") // poolFailure adds the prefix again
 			}

@@ -166,7 +166,7 @@ func (m method) paramType(name string) paramType {
 func checkValues(name string, typ paramType, values []string, strict bool) error {
 	for _, v := range values {
 		if !typ.accepts(v, strict) && (v != "" || typ == positive || !containsWord(blankAllowedParams, name)) {
-			return Invalidf("Invalid value %q for parameter %q: expected %s", v, name, paramTypeHints[typ])
+			return Invalidf("Invalid value %.1000q for parameter %q: expected %s", v, name, paramTypeHints[typ])
 		}
 	}
 	return nil

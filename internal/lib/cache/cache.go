@@ -60,11 +60,11 @@ type Cache[K comparable, V any] struct {
 	limits Limits
 	jitter func(time.Duration) time.Duration
 
-	mu      sync.Mutex // guards everything below, including the entries' fields
-	entries map[K]*entry[K, V]
-	groups  map[int]*group
-	slots   map[string]chan struct{} // running refetches, by datacenter
-	watches int
+	mu          sync.Mutex // guards everything below, including the entries' fields
+	entries     map[K]*entry[K, V]
+	groups      map[int]*group
+	datacenters map[string]*datacenter
+	watches     int
 }
 
 type group struct {
@@ -83,6 +83,7 @@ type entry[K comparable, V any] struct {
 
 	stop         context.CancelFunc // ends the watch; nil if there is none
 	failingSince time.Time
+	retry        *retry // the latest one, while the watch is failing
 	changed      chan struct{}
 }
 
@@ -90,7 +91,7 @@ type entry[K comparable, V any] struct {
 // random duration that is less than its argument.
 func New[K comparable, V any](ctx context.Context, limits Limits, jitter func(time.Duration) time.Duration) *Cache[K, V] {
 	return &Cache[K, V]{ctx: ctx, limits: limits, jitter: jitter,
-		entries: map[K]*entry[K, V]{}, groups: map[int]*group{}, slots: map[string]chan struct{}{}}
+		entries: map[K]*entry[K, V]{}, groups: map[int]*group{}, datacenters: map[string]*datacenter{}}
 }
 
 // Get returns the result for key and marks it as used.
@@ -213,8 +214,8 @@ func (c *Cache[K, V]) remove(e *entry[K, V]) {
 	delete(c.entries, e.key)
 }
 
-// Pin protects the entry for key from eviction, and keeps its watch running, until
-// unpin is called.
+// Pin protects the entry for key from eviction, and keeps its watch running and in
+// demand, until unpin is called.
 func (c *Cache[K, V]) Pin(key K) (unpin func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -222,7 +223,9 @@ func (c *Cache[K, V]) Pin(key K) (unpin func()) {
 	if e == nil {
 		return func() {}
 	}
-	e.pins++
+	if e.pins++; e.retry != nil {
+		e.retry.demand()
+	}
 	return func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()

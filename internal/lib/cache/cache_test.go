@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -85,6 +86,27 @@ func TestWatchAcceptsLowerIndexOnlyFromCurrentServer(t *testing.T) {
 		time.Sleep(maxBackoff)
 		if item, _ := c.Get(0); item.Index != 3 || !item.FailingSince.IsZero() {
 			t.Errorf("with a rebuilt cluster: %+v, want index 3", item)
+		}
+	})
+}
+
+func TestPinnedWatchSurvivesPanicAndSkipsBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		back := time.Now().Add(40 * time.Second)
+		c := New[int, int](t.Context(), Limits{Entries: 1, Watches: 1}, noJitter)
+		c.Put(0, Result[int]{Index: 1}, time.Now(), &Watch[int]{Fetch: func(ctx context.Context, index uint64) (Result[int], error) {
+			if time.Now().Before(back) {
+				panic(http.ErrAbortHandler)
+			}
+			if index > 0 {
+				sleep(ctx, Wait)
+			}
+			return Result[int]{Index: 2}, nil
+		}})
+		defer c.Pin(0)()
+		time.Sleep(41 * time.Second)
+		if item, _ := c.Get(0); item.Index != 2 {
+			t.Errorf("1 s after the outage, the index is %d, want 2", item.Index)
 		}
 	})
 }
