@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"net/http"
-	"slices"
 	"time"
 
 	"praetor/internal/access"
@@ -19,7 +18,7 @@ import (
 // and policies. A token is therefore rejected as soon as its deletion has been
 // acknowledged.
 func (a *API) authorize(c *call, route *route, perm *permission, useCache bool) error {
-	if !a.cfg.Access.ChecksTokens() || perm == public || route.resolvesToken {
+	if a.cfg.Access == nil || perm == public || route.resolvesToken {
 		return nil
 	}
 	// Only LocalCaller recognizes the agent_recovery token.
@@ -34,7 +33,7 @@ func (a *API) authorize(c *call, route *route, perm *permission, useCache bool) 
 // checkPermissionAfterBarrier waits until the ACL state is current and then calls
 // checkPermission.
 func (a *API) checkPermissionAfterBarrier(c *call) error {
-	if c.permission == nil || c.passedBarrier {
+	if c.permission == nil || c.passedBarrier || !a.cfg.Access.ChecksTokens() {
 		return nil
 	}
 	if err := a.cfg.Access.CatchUp(c.r.Context()); err != nil {
@@ -45,10 +44,12 @@ func (a *API) checkPermissionAfterBarrier(c *call) error {
 }
 
 // checkPermission sets c.caller and checks the route's permission. Handlers call it
-// again after waiting, because the token may have lost permissions during the wait. If
-// w is not nil, it is registered on the ACL state that the check reads.
+// again after waiting, because the token may have lost permissions during the wait, or
+// the agent may have begun to check tokens. If w is not nil, it is registered on the ACL
+// state that the check reads.
 func (a *API) checkPermission(c *call, w *radix.Waiter) (err error) {
-	if c.permission == nil {
+	if c.permission == nil || !a.cfg.Access.ChecksTokens() {
+		c.caller = nil
 		return nil
 	}
 	var caller *acl.Caller
@@ -103,12 +104,6 @@ func (a *API) authorizedStream(c *call, run stream) stream {
 
 // abortRead is a readFunc result that makes the read fail immediately with an error.
 type abortRead struct{ error }
-
-// sameRules reports whether two callers have the same rules and default policy. It returns true
-// if either is nil.
-func sameRules(a, b *acl.Caller) bool {
-	return a == nil || b == nil || slices.Equal(a.Rules, b.Rules) && a.AllowByDefault == b.AllowByDefault
-}
 
 const headerFiltered = "X-Consul-Results-Filtered-By-Acls"
 

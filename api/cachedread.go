@@ -177,10 +177,7 @@ func (c *call) cacheKey() (key string, r *http.Request) {
 			key += "\n" + name + ": " + strings.Join(values, ", ")
 		}
 	}
-	if c.caller != nil { // the response depends on the caller's ACL rules and on the default policy
-		key += "\n" + c.caller.Fingerprint() + strconv.FormatBool(c.caller.AllowByDefault)
-	}
-	return key, r
+	return key + "\n" + c.caller.Fingerprint(), r
 }
 
 // cacheControl holds the parsed Cache-Control header of a request.

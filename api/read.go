@@ -148,7 +148,7 @@ func (a *API) evalBlocking(c *call, eval readFunc) (any, uint64, error) {
 		view, prevCaller := a.cfg.Store.View(), c.caller
 		value, index = eval(view, w.waiter)
 		_, aborted := value.(abortRead)
-		changed = aborted || q.Changed(view, value, index, !sameRules(prevCaller, c.caller))
+		changed = aborted || q.Changed(view, value, index, prevCaller.Fingerprint() != c.caller.Fingerprint())
 		return w.changed, changed
 	})
 	if err == nil && !changed {

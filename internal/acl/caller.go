@@ -3,6 +3,7 @@ package acl
 import (
 	"errors"
 	"fmt"
+	"strconv"
 )
 
 // Clients match the text of these errors. Both map to HTTP status 403.
@@ -20,6 +21,15 @@ type Caller struct {
 	Identity
 	AllowByDefault bool
 	Origin         string // the setting that supplied the token; "" if it came with the request
+}
+
+// Fingerprint returns a value that changes whenever the caller's permissions may have: it
+// covers the rules, the default policy and whether tokens are checked at all.
+func (c *Caller) Fingerprint() string {
+	if c == nil {
+		return ""
+	}
+	return c.Identity.Fingerprint() + strconv.FormatBool(c.AllowByDefault)
 }
 
 // Decide returns the decision for q under the caller's rules.

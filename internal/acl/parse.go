@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -19,7 +20,7 @@ import (
 //
 // Unknown keywords are errors, because a misspelled deny rule would protect nothing.
 func Parse(from, text string) (*Ruleset, error) {
-	s := &Ruleset{From: from, Text: text, byResource: map[Resource]*ruleIndex{}}
+	s := &Ruleset{From: from, Text: text, digest: sha256.Sum256([]byte(text)), byResource: map[Resource]*ruleIndex{}}
 	text = strings.TrimPrefix(text, "\ufeff")
 	parse := hcl.Parse
 	if strings.HasPrefix(strings.TrimSpace(text), "{") {

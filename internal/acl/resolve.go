@@ -16,11 +16,11 @@ type Identity struct {
 	Rules []*Ruleset
 }
 
-// Fingerprint returns a hash of the identity's rules, for use in cache keys.
+// Fingerprint returns a hash of the identity's rules. See also [Caller.Fingerprint].
 func (id Identity) Fingerprint() string {
 	h := sha256.New()
 	for _, s := range id.Rules {
-		fmt.Fprintln(h, s.Text)
+		h.Write(s.digest[:])
 	}
 	return string(h.Sum(nil))
 }
@@ -42,13 +42,13 @@ func (s *State) Resolve(secret, datacenter string, now time.Time, w *radix.Waite
 func (s *State) RulesOf(t *Token, datacenter string, w *radix.Waiter) (sets []*Ruleset) {
 	add := func(scoped scopedRules) {
 		isTarget := func(dc string) bool { return strings.EqualFold(dc, datacenter) }
-		if (len(scoped.datacenters) == 0 || slices.ContainsFunc(scoped.datacenters, isTarget)) && !slices.Contains(sets, scoped.rules) {
+		if len(scoped.datacenters) == 0 || slices.ContainsFunc(scoped.datacenters, isTarget) {
 			sets = append(sets, scoped.rules)
 		}
 	}
 	grant := func(g *Grants) {
 		for _, l := range g.Policies {
-			if p := Get[*Policy](s, l.ID, w); p != nil {
+			if p := Get[*Policy](s, l.ID, w); p != nil && !slices.Contains(sets, p.parsed) {
 				add(scopedRules{p.parsed, p.Datacenters})
 			}
 		}

@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -102,7 +103,8 @@ type Ruleset struct {
 	// effect. Agents below command level 4 (see state.Level) cannot parse those parts.
 	Ignored []string `json:"-"`
 
-	rules      []*Rule // in source order
+	digest     [sha256.Size]byte // of Text
+	rules      []*Rule           // in source order
 	byResource map[Resource]*ruleIndex
 	keyBounds  []string // see keyBounds
 }
