@@ -2,7 +2,6 @@ package acl
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -119,10 +118,36 @@ func ShadowedRules(sets []*Ruleset, q Request) (shadowed []*Rule) {
 // ShadowWarnings returns a warning for each rule that overrides access granted by
 // another set. Users tend to assume that adding a policy can only add permissions.
 func ShadowWarnings(sets []*Ruleset) (warnings []string) {
+	// For each label, keep the two rules of highest precedence. They are from different
+	// sets, so one of them is the best among the sets other than any given one.
+	type ranked struct {
+		*Rule
+		set int
+	}
+	best := map[Label][2]ranked{}
 	for i, s := range sets {
-		others := slices.Concat(sets[:i], sets[i+1:])
 		for _, r := range s.rules {
-			if o := decidingRule(others, r.Label); o != nil && o.Access > r.Access && r.precedes(o) {
+			if top := best[r.Label]; top[0].Rule == nil || r.precedes(top[0].Rule) {
+				best[r.Label] = [2]ranked{{r, i}, top[0]}
+			} else if top[1].Rule == nil || r.precedes(top[1].Rule) {
+				best[r.Label] = [2]ranked{top[0], {r, i}}
+			}
+		}
+	}
+	for i, s := range sets {
+		for _, r := range s.rules {
+			var o *Rule
+			for n, l := len(r.Name), r.Label; o == nil && n >= 0; l.Prefix = true { // from the most specific label
+				l.Name = r.Name[:n]
+				top := best[l]
+				if o = top[0].Rule; top[0].set == i {
+					o = top[1].Rule
+				}
+				if l.Prefix {
+					n--
+				}
+			}
+			if o != nil && o.Access > r.Access && r.precedes(o) {
 				warnings = append(warnings, fmt.Sprintf("the rule %v hides %v", r, o))
 			}
 		}

@@ -47,18 +47,19 @@ func (s source) line(offset int) int { return bytes.Count(s.text[:offset], []byt
 func (s source) errorAt(offset int, path, problem string) *Error {
 	offset = min(max(offset, 0), len(s.text))
 	start := bytes.LastIndexByte(s.text[:offset], '\n') + 1
-	line, _, _ := bytes.Cut(s.text[start:], []byte("\n"))
 	column := utf8.RuneCount(s.text[start:offset])
-	masked := []rune(maskLine(string(line)))
-	return &Error{
-		File:    s.name,
-		Line:    s.line(offset),
-		Column:  column + 1,
-		Path:    path,
-		Problem: problem,
-		Excerpt: excerpt(string(masked), len(string(masked[:min(column, len(masked))]))),
+	e := &Error{File: s.name, Line: s.line(offset), Column: column + 1, Path: path, Problem: problem}
+	// Masking is expensive and must begin at the start of the line.
+	if offset-start < maxExcerptOffset {
+		line, _, _ := bytes.Cut(s.text[start:min(offset+1024, len(s.text))], []byte("\n"))
+		masked := []rune(maskLine(string(line)))
+		e.Excerpt = excerpt(string(masked), len(string(masked[:min(column, len(masked))])))
 	}
+	return e
 }
+
+// maxExcerptOffset is how far into its line, in bytes, an error can be and have an excerpt.
+const maxExcerptOffset = 32 << 10
 
 // excerpt returns line with a caret under byte i, shortened to fit a terminal. Tabs are
 // replaced with spaces to keep the caret aligned.

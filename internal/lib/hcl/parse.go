@@ -95,6 +95,9 @@ func (p *parser) parseObject(v *Value, closing string, depth int) error {
 func (p *parser) parseMember(v *Value, depth int) error {
 	var keys []token
 	for p.token.kind == tokenWord || p.token.kind == tokenString || len(keys) == 0 && p.token.kind == tokenNumber {
+		if len(keys) > MaxDepth { // each label is a level
+			return p.checkDepth(p.token.offset, len(keys))
+		}
 		keys = append(keys, p.token)
 		if err := p.advance(); err != nil {
 			return err
