@@ -156,7 +156,9 @@ func (a *serverAgent) renamePeersFile(outcome server.RecoveryOutcome) {
 	if err := a.data.Rename(datadir.Peers, to); err != nil {
 		a.log.Error("agent: remove "+a.data.Path(datadir.Peers)+", or the next start will attempt another recovery", "error", err)
 	}
-	a.federation.RequestRound() // announces the new epoch to other datacenters
+	if a.federation != nil { // nil if the file is ignored at startup
+		a.federation.RequestRound() // announces the new epoch to other datacenters
+	}
 }
 
 // recordDivergence writes datadir.Diverged if err is raft.ErrDiverged. While that file
