@@ -16,7 +16,8 @@ func TestClientSubnetAndADBitAreForwarded(t *testing.T) {
 	addOption(q, &dns.EDNS0_COOKIE{Code: dns.EDNS0COOKIE, Cookie: "0123456789abcdef"})
 	addOption(q, &dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: 24, Address: net.IP{192, 0, 2, 0}})
 	cfg := configWithRecursors(1, func(_ context.Context, got *dns.Msg, _ Transport, _ string) (*dns.Msg, error) {
-		if options := got.IsEdns0().Option; !got.AuthenticatedData || len(options) != 1 || options[0].String() != "192.0.2.0/24/0" {
+		options := got.IsEdns0().Option
+		if !got.AuthenticatedData || len(options) != 1 || options[0].String() != "192.0.2.0/24/0" {
 			t.Errorf("recursor received\n%s\nwant the AD bit, and the subnet as the only option", got)
 		}
 		r := new(dns.Msg).SetReply(got).SetEdns0(4096, false)
@@ -35,6 +36,7 @@ func TestRejectionsKeepOPTRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNet(t)
 		n.start(sampleSource())
+		badSubnet := &dns.EDNS0_LOCAL{Code: dns.EDNS0SUBNET}
 		for desc, test := range map[string]struct {
 			edit  func(*dns.Msg)
 			rcode int
@@ -42,13 +44,13 @@ func TestRejectionsKeepOPTRecord(t *testing.T) {
 			"update":        {func(q *dns.Msg) { q.Opcode = dns.OpcodeUpdate }, dns.RcodeNotImplemented},
 			"no question":   {func(q *dns.Msg) { q.Question = nil }, dns.RcodeFormatError},
 			"two questions": {func(q *dns.Msg) { q.Question = append(q.Question, q.Question...) }, dns.RcodeFormatError},
-			"bad option":    {func(q *dns.Msg) { addOption(q, &dns.EDNS0_LOCAL{Code: dns.EDNS0SUBNET}) }, dns.RcodeFormatError},
+			"bad option":    {func(q *dns.Msg) { addOption(q, badSubnet) }, dns.RcodeFormatError},
 		} {
 			for _, network := range []string{"udp", "tcp"} {
 				q := newQuery("n1.node.consul.", dns.TypeA).SetEdns0(1232, false)
 				test.edit(q)
 				if r := n.exchange(network, q); r.Rcode != test.rcode || r.Id != q.Id || countOPT(r) != 1 {
-					t.Errorf("%s over %s: got\n%s\nwant %s with an OPT record", desc, network, r, dns.RcodeToString[test.rcode])
+					t.Errorf("%s over %s: got\n%s\nwant code %d and an OPT record", desc, network, r, test.rcode)
 				}
 			}
 		}

@@ -29,15 +29,19 @@ type failure struct {
 	text  string
 }
 
+func serverFailure(info uint16, text string) *failure {
+	return &failure{dns.RcodeServerFailure, info, text}
+}
+
 func (f *failure) Error() string { return f.text }
 
 var (
-	errNotAuthoritative = &failure{dns.RcodeRefused, dns.ExtendedErrorCodeNotAuthoritative, "no recursors are configured"}
-	errUnavailable      = &failure{dns.RcodeServerFailure, dns.ExtendedErrorCodeNoReachableAuthority, "the catalog is unavailable"}
-	errNoRecursor       = &failure{dns.RcodeServerFailure, dns.ExtendedErrorCodeNoReachableAuthority, "no recursor answered"}
-	errAliasLoop        = &failure{dns.RcodeServerFailure, dns.ExtendedErrorCodeOther, "aliases form a loop"}
-	errOverloaded       = &failure{dns.RcodeServerFailure, dns.ExtendedErrorCodeOther, "too many queries"}
-	errInternal         = &failure{dns.RcodeServerFailure, dns.ExtendedErrorCodeOther, "internal error"}
+	errNotAuthoritative = &failure{dns.RcodeRefused, dns.ExtendedErrorCodeNotAuthoritative, "no recursors"}
+	errUnavailable      = serverFailure(dns.ExtendedErrorCodeNoReachableAuthority, "the catalog is unavailable")
+	errNoRecursor       = serverFailure(dns.ExtendedErrorCodeNoReachableAuthority, "no recursor answered")
+	errAliasLoop        = serverFailure(dns.ExtendedErrorCodeOther, "aliases form a loop")
+	errOverloaded       = serverFailure(dns.ExtendedErrorCodeOther, "too many queries")
+	errInternal         = serverFailure(dns.ExtendedErrorCodeOther, "internal error")
 )
 
 // A Handler answers DNS queries from a Source. It keeps no state between queries and is

@@ -67,7 +67,8 @@ func TestRetryOverUDPGetsWhatFits(t *testing.T) {
 			start := time.Now()
 			r := n.exchange("udp", q)
 			if took := time.Since(start); r.Truncated != wantTC || len(r.Answer) == 0 || took > within {
-				t.Errorf("%s: %d records, tc=%v after %v; want tc=%v within %v", desc, len(r.Answer), r.Truncated, took, wantTC, within)
+				t.Errorf("%s: %d records, tc=%v after %v; want tc=%v within %v",
+					desc, len(r.Answer), r.Truncated, took, wantTC, within)
 			}
 		}
 		const prompt = 45 * time.Millisecond

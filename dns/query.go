@@ -52,7 +52,8 @@ func (l *lookup) preparedQueryRecords(ctx context.Context, dc, name string) ([]r
 	}
 	foundIn := cmp.Or(result.Execution.Datacenter, dc)
 	l.setDatacenter(foundIn)
-	healthy := picker{batch: batchOf(&result.Execution), sorted: result.Execution.Sorted, draw: draw, limit: l.sampleSize()}
+	healthy := picker{batch: batchOf(&result.Execution), draw: draw, limit: l.sampleSize()}
+	healthy.sorted = result.Execution.Sorted
 	return l.instanceRecords(ctx, foundIn, healthy, ttlSeconds(ttl))
 }
 

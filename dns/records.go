@@ -49,7 +49,8 @@ func ipRRs(owner string, ip netip.Addr, ttl uint32) []dns.RR {
 
 // appendIP appends the record for ip if the query type matches its address family.
 func (l *lookup) appendIP(found []record, ip netip.Addr, ttl uint32) []record {
-	if is4 := ip.Unmap().Is4(); l.qtype == dns.TypeANY || is4 && l.qtype == dns.TypeA || !is4 && l.qtype == dns.TypeAAAA {
+	is4 := ip.Unmap().Is4()
+	if l.qtype == dns.TypeANY || is4 && l.qtype == dns.TypeA || !is4 && l.qtype == dns.TypeAAAA {
 		found = append(found, record{answer: ipRRs(l.owner, ip, ttl)})
 	}
 	return found

@@ -73,7 +73,7 @@ func (l *lookup) exchange(ctx context.Context, q *dns.Msg, transport Transport) 
 		if !l.optional {
 			ctx = l.server.stopped // Limits.Time must not shorten a recursor's timeout
 		}
-		return l.forward(ctx.Done(), l.h, q, transport, servers)
+		return l.forward(ctx.Done(), q, transport, servers)
 	}
 	for _, server := range servers {
 		r, err := l.h.queryRecursor(ctx, q, transport, server)

@@ -38,17 +38,17 @@ type recursor struct {
 	server  *Server
 	address string
 
-	mu      sync.Mutex
-	pending []*attempt         // oldest first; at most Limits.Recursions
-	domains map[string]*domain // of the pending attempts
-	replies uint64             // received so far, with any response code
+	mu        sync.Mutex
+	pending   []*attempt         // oldest first; at most Limits.Recursions
+	domains   map[string]*domain // of the pending attempts
+	repliedAt time.Time          // of the last reply, with any response code
 	// silent means that the recursor has not replied since it was sent a query that a
 	// later one answered. A timeout alone proves nothing, because the domain may be dead.
 	silent bool
 
 	failures     int // since warnedAt
 	warnedAt     time.Time
-	warnedSilent bool // no reply has arrived since the attempt that caused the warning began
+	warnedSilent bool // whether to log the next reply
 }
 
 // A domain counts the pending attempts for a name and the names below it.
@@ -59,18 +59,18 @@ type domain struct {
 
 // An attempt is one query to one recursor.
 type attempt struct {
-	recursor      *recursor
-	domains       []*domain // "com.", "example.com.", "www.example.com."
-	repliesBefore uint64    // recursor.replies when the attempt began
-	cancel        context.CancelCauseFunc
-	answer        *dns.Msg // nil if the attempt failed
+	recursor *recursor
+	domains  []*domain // "com.", "example.com.", "www.example.com."
+	started  time.Time
+	cancel   context.CancelCauseFunc
+	answer   *dns.Msg // nil if the attempt failed
 }
 
 // forward returns the first answer of any of the servers to q, or nil if all fail or
 // giveUp is closed. It asks them in order, and keeps accepting the replies of earlier
 // ones, so that each has its full timeout.
-func (w *worker) forward(giveUp <-chan struct{}, h *Handler, q *dns.Msg, transport Transport, servers []string) *dns.Msg {
-	s := w.server
+func (l *lookup) forward(giveUp <-chan struct{}, q *dns.Msg, transport Transport, servers []string) *dns.Msg {
+	s, h := l.server, l.h
 	// Nearly every waiting query has a pending attempt. Only TCP clients that do not read
 	// their replies can reach this limit.
 	defer s.waiting.Add(-1)
@@ -78,9 +78,9 @@ func (w *worker) forward(giveUp <-chan struct{}, h *Handler, q *dns.Msg, transpo
 		s.shed.Add(1)
 		return nil
 	}
-	if w.turn != nil {
-		<-w.turn
-		defer func() { w.turn <- struct{}{} }()
+	if l.turn != nil {
+		<-l.turn
+		defer func() { l.turn <- struct{}{} }()
 	}
 	// Even if all the others are dead, the last server is asked within Limits.Time.
 	interval := min(cmp.Or(h.cfg.Recursion.Timeout, s.limits.Time), s.limits.Time/time.Duration(len(servers)))
@@ -117,11 +117,11 @@ func (w *worker) forward(giveUp <-chan struct{}, h *Handler, q *dns.Msg, transpo
 // start begins an attempt, which it sends to finished when it ends, and reports whether
 // the recursor is silent. The attempt may outlive its query, because even a late reply
 // shows that the recursor is back.
-func (r *recursor) start(h *Handler, q *dns.Msg, transport Transport, finished chan<- *attempt) (_ *attempt, silent bool) {
+func (r *recursor) start(h *Handler, q *dns.Msg, transport Transport, finished chan<- *attempt) (*attempt, bool) {
 	ctx, cancel := context.WithCancelCause(r.server.stopped)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	a := &attempt{recursor: r, repliesBefore: r.replies, cancel: cancel}
+	a := &attempt{recursor: r, started: time.Now(), cancel: cancel}
 	r.add(a, dns.CanonicalName(q.Question[0].Name))
 	if len(r.pending) > r.server.limits.Recursions {
 		victim := r.victim()
@@ -204,7 +204,7 @@ func (a *attempt) overtaken() {
 	r := a.recursor
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.silent = r.silent || r.replies == a.repliesBefore
+	r.silent = r.silent || r.repliedAt.Before(a.started)
 }
 
 // finish records and logs the outcome of an attempt for name.
@@ -216,15 +216,15 @@ func (r *recursor) finish(a *attempt, name string, replied bool, err error) {
 		if r.warnedSilent {
 			r.server.log.Info("dns: recursor responds again", "recursor", r.address)
 		}
-		r.replies, r.silent, r.warnedSilent = r.replies+1, false, false
+		r.repliedAt, r.silent, r.warnedSilent = time.Now(), false, false
 	}
 	if err == nil || r.server.stopped.Err() != nil {
 		return
 	}
 	if r.failures++; time.Since(r.warnedAt) >= warningInterval {
-		r.warnedSilent = r.replies == a.repliesBefore
+		r.warnedSilent = time.Since(r.repliedAt) > time.Second
 		r.server.log.Warn("dns: recursor failed to answer", "recursor", r.address, "name", name, "error", err,
-			"failures", r.failures, "replies_to_others", !r.warnedSilent)
+			"failures", r.failures, "replied_in_last_second", !r.warnedSilent)
 		r.failures, r.warnedAt = 0, time.Now()
 	}
 }

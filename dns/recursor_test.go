@@ -14,6 +14,7 @@ import (
 	"github.com/miekg/dns"
 
 	"praetor/catalog"
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/panics"
 )
 
@@ -27,6 +28,7 @@ type flow struct {
 
 // run runs the flows side by side for six seconds, and checks every query.
 func (n *testNet) run(network string, flows ...flow) {
+	testdepth.SkipIfShort(n.t, "it sends thousands of queries")
 	var running sync.WaitGroup
 	var mu sync.Mutex
 	wrong := map[string]int{}
@@ -96,7 +98,8 @@ func TestDeadRecursorFailsNoQuery(t *testing.T) {
 		second := n.addRecursor(after(time.Millisecond))
 		n.start(sourceWithAliases())
 		const timeout = 2100 * time.Millisecond
-		n.run(network, flow{"n%d.example.test.", 400, second, timeout}, flow{"db.node.consul.", 20, second, timeout}, localFlow)
+		n.run(network, flow{"n%d.example.test.", 400, second, timeout},
+			flow{"db.node.consul.", 20, second, timeout}, localFlow)
 		n.wantResolved(network, "a.test.", second, 2*silentWait)
 		if got := n.logged("failed to answer"); got != 1 || n.logged(first) != 1 {
 			n.t.Errorf("%d warnings, want one about %s", got, first)
@@ -126,7 +129,8 @@ func TestDeadDomainAffectsOnlyItsOwnQueries(t *testing.T) {
 				n.addRecursor(exceptDead)
 				n.start(sourceWithAliases())
 				const prompt = 110 * time.Millisecond
-				flows := []flow{localFlow, {"n%d.example.test.", 10, first, prompt}, {"db.node.consul.", 10, first, prompt}}
+				flows := []flow{localFlow,
+					{"n%d.example.test.", 10, first, prompt}, {"db.node.consul.", 10, first, prompt}}
 				for _, name := range dead {
 					flows = append(flows, flow{name, 200 / len(dead), "SERVFAIL", 4100 * time.Millisecond})
 				}
@@ -139,7 +143,7 @@ func TestDeadDomainAffectsOnlyItsOwnQueries(t *testing.T) {
 	}
 }
 
-// The healthy names take so long that they would be evicted if only age counted.
+// The healthy names would be evicted if only age counted.
 func TestDeadRecursorAndDeadDomainAtOnce(t *testing.T) {
 	overEachTransport(t, func(n *testNet, network string) {
 		n.addRecursor(after(never))
@@ -183,6 +187,27 @@ func TestSlowRecursorUnderLoadStaysWithinDefaultLimits(t *testing.T) {
 		n.run("udp", flow{"n%d.example.test.", 500, only, 2 * time.Second})
 		if n.server.Shed() > 0 || n.logged("\n") > 0 {
 			t.Errorf("%d queries were shed, and the log is %q", n.server.Shed(), &n.log)
+		}
+	})
+}
+
+func TestOverloadedRecursorStillAnswersSomeQueries(t *testing.T) {
+	overEachTransport(t, func(n *testNet, network string) {
+		only := n.addRecursor(after(time.Second))
+		n.start(sampleSource())
+		var clients sync.WaitGroup
+		var answered atomic.Int64
+		for i := range 1000 { // 200 a second
+			clients.Go(func() {
+				if n.resolve(network, fmt.Sprint("n", i, ".test.")) == only {
+					answered.Add(1)
+				}
+			})
+			time.Sleep(5 * time.Millisecond)
+		}
+		clients.Wait()
+		if got, want := answered.Load(), int64(5*n.limits.Recursions/2); got < want {
+			n.t.Errorf("%d queries were answered, want at least %d", got, want)
 		}
 	})
 }

@@ -36,7 +36,8 @@ func samplerOf(src Source) Sampler {
 // wholeService is the Sampler for a Source that cannot sample.
 type wholeService struct{ Source }
 
-func (s wholeService) Sample(ctx context.Context, _ *rand.Rand, dc, name string, _ catalog.Filter, _ int) (catalog.Sample, error) {
+func (s wholeService) Sample(ctx context.Context, _ *rand.Rand, dc, name string,
+	_ catalog.Filter, _ int) (catalog.Sample, error) {
 	all, err := s.Service(ctx, dc, name)
 	return catalog.Sample{Instances: all}, err
 }

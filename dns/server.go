@@ -142,6 +142,11 @@ func (s *Server) Start(addr string) error {
 // ownership. It returns once both are being served.
 func (s *Server) Serve(packets net.PacketConn, listener net.Listener) error {
 	started := make(chan error, 2) // receives once when the UDP server starts and once when it stops
+	if udp, ok := packets.(*net.UDPConn); ok {
+		// The default buffer holds about 250 queries, so a burst from one client would
+		// make the kernel drop those of others. The system may grant less.
+		_ = udp.SetReadBuffer(2 << 20)
+	}
 	s.tcp = listener
 	s.udp = &dns.Server{PacketConn: packets,
 		DecorateReader:    func(r dns.Reader) dns.Reader { return &udpReader{Reader: r, s: s} },
