@@ -77,7 +77,7 @@ func (g *Guard) Write(ctx context.Context, c acl.Command) (acl.Row, error) {
 	case err != nil:
 		return nil, err
 	case strings.HasPrefix(res.Err, acl.ErrDenied.Error()):
-		return nil, ErrorFromResponse(http.StatusForbidden, res.Err)
+		return nil, &statusError{http.StatusForbidden, res.Err}
 	case res.Err != "":
 		return nil, errors.New(res.Err)
 	case len(res.Data) == 0:

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"praetor/internal/acl"
+	"praetor/internal/lib/panics"
 	"praetor/internal/state"
 )
 
@@ -33,7 +33,7 @@ const (
 	maxLookups      = 512             // concurrent lookups of different tokens
 	lookupTimeout   = 8 * time.Second // longer than a server waits for a leader
 	cachedTokenWait = time.Second     // how long a request waits if it can fall back to the cache
-	maxResponseSize = 1 << 30         // bytes; an export contains all tokens
+	maxExportSize   = 1 << 30         // bytes; an export contains all tokens
 )
 
 // remoteTokens is an agent's state for tokens that are stored on other servers.
@@ -170,7 +170,8 @@ func (l *lookup) wait(ctx context.Context, hasFallback bool) (resolveResponse, e
 }
 
 // get sends a GET request to a server and decodes the response into result.
-func (g *Guard) get(ctx context.Context, target string, c Credential, result any) error {
+func (g *Guard) get(ctx context.Context, target string, c Credential, result any) (err error) {
+	defer panics.Recover(g.Log, &err) // token lookups have goroutines of their own
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://server"+target, nil)
 	if err != nil {
 		return err
@@ -180,56 +181,28 @@ func (g *Guard) get(ctx context.Context, target string, c Credential, result any
 	if err != nil {
 		return err
 	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseSize))
-	switch {
-	case err != nil:
-		return err
-	case resp.StatusCode == http.StatusNotFound:
+	body, err := ReadResponse(resp, maxExportSize)
+	if StatusOf(err) == http.StatusNotFound {
 		return errors.New("the server that received the request does not have acl.enabled set")
-	case resp.StatusCode != http.StatusOK:
-		return ErrorFromResponse(resp.StatusCode, string(body))
+	} else if err != nil {
+		return err
 	}
 	return json.Unmarshal(body, result)
-}
-
-// ErrorFromResponse converts another agent's error response to an error. A permission error wraps
-// the corresponding error of package acl.
-func ErrorFromResponse(status int, text string) error {
-	text = strings.TrimSpace(text)
-	for _, sentinel := range []error{acl.ErrDenied, acl.ErrNotFound} {
-		if before, after, found := strings.Cut(text, sentinel.Error()); found && status == http.StatusForbidden {
-			return fmt.Errorf("%s%w%s", before, sentinel, after)
-		}
-	}
-	return errors.New(text)
 }
 
 // InternalHandler returns a handler that serves the internal ACL requests of other agents and
 // passes all other requests to h.
 func (g *Guard) InternalHandler(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var result any
-		var err error
-		switch path := r.URL.Path; {
-		case path == pathResolve:
-			result, err = g.serveResolve(r)
-		case path == pathExport:
-			result, err = g.serveExport(r)
-		case strings.HasPrefix(path, "/v1/"): // the HTTP API takes the token from the request
+		switch r.URL.Path {
+		case pathResolve:
+			result, err := g.serveResolve(r)
+			WriteResponse(w, result, err)
+		case pathExport:
+			result, err := g.serveExport(r)
+			WriteResponse(w, result, err)
+		default:
 			h.ServeHTTP(w, r)
-			return
-		default:
-			h.ServeHTTP(w, r.WithContext(CredentialOf(r).NewContext(r.Context())))
-			return
-		}
-		switch {
-		case acl.IsForbidden(err):
-			http.Error(w, err.Error(), http.StatusForbidden)
-		case err != nil:
-			http.Error(w, err.Error(), http.StatusInternalServerError)
-		default:
-			_ = json.NewEncoder(w).Encode(result) // an error means that the agent has disconnected
 		}
 	})
 }

@@ -81,9 +81,9 @@ type Agent struct {
 
 	events  *telemetry.EventLog
 	cluster transport.Cluster
-	lookups *lookup.Source // DNS lookups in any datacenter
-	routes  *api.API       // serves user requests
-	fatal   chan error     // receives the error that stops the agent
+	lookups *lookup.Cache // DNS lookups in any datacenter
+	routes  *api.API      // serves user requests
+	fatal   chan error    // receives the error that stops the agent
 
 	tokens   *access.Tokens
 	aclGuard *access.Guard // nil if the agent never checks tokens
@@ -176,9 +176,6 @@ func (a *Agent) build(ctx context.Context, ls *listeners) error {
 	if err := a.buildAccess(); err != nil {
 		return err
 	}
-	if a.server != nil {
-		a.cluster = gatedCluster{a.cluster, refusingStore{a.server.driver, a.aclRefusal}} // must be the outermost wrapper, because the ACL checks also read the state
-	}
 	a.buildLookups(ctx)
 	if err := a.buildDNSServers(len(ls.dns)); err != nil {
 		return err
@@ -217,7 +214,7 @@ func (a *Agent) serve(ctx context.Context, ls *listeners) {
 	})
 	a.routes = a.newAPI(ctx)
 	a.role().serveRole(ctx, ls)
-	a.serveHTTP(ctx, ls, a.routes)
+	a.serveHTTP(ctx, ls)
 	a.serveDNS(ls)
 }
 

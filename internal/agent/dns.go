@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"net/http"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -17,6 +17,7 @@ import (
 	"praetor/internal/agent/limit"
 	"praetor/internal/agent/lookup"
 	"praetor/internal/security"
+	"praetor/swim"
 )
 
 // dnsConfig converts the agent's DNS settings to a dns.Config.
@@ -52,8 +53,10 @@ func (a *Agent) buildDNSServers(count int) error {
 	limits.Connections = limit.SystemFiles().DNSConns(count, limits.Connections)
 	// Each pending recursion holds a socket. A reload may add a second recursor.
 	limits.Recursions = limit.SystemFiles().DNSConns(count*max(2, len(a.cfg.DNS.Recursors.Addrs)), limits.Recursions)
+	token := func() access.Credential { return a.tokens.For(access.DNS) }
+	source := &lookup.DNSSource{Finder: a.lookups, Datacenter: a.cfg.Node.Datacenter, Token: token}
 	for range count {
-		s, err := dns.NewServer(a.dnsConfig(a.cfg.DNS), dnsWithToken{a.lookups, a.tokens}, limits, a.opts.Rand.NewRand(), a.log)
+		s, err := dns.NewServer(a.dnsConfig(a.cfg.DNS), source, limits, a.opts.Rand.NewRand(), a.log)
 		if err != nil {
 			return fmt.Errorf("DNS: %w", err)
 		}
@@ -68,7 +71,7 @@ func (a *Agent) checkDNS(c config.DNS) error {
 	if len(a.cfg.DNSListen()) == 0 {
 		return nil
 	}
-	if _, err := dns.NewServer(a.dnsConfig(c), dnsWithToken{}, dns.DefaultLimits(), nil, a.log); err != nil {
+	if _, err := dns.NewServer(a.dnsConfig(c), new(lookup.DNSSource), dns.DefaultLimits(), nil, a.log); err != nil {
 		return fmt.Errorf("DNS: %w", err)
 	}
 	return nil
@@ -82,15 +85,40 @@ func (a *Agent) serveDNS(ls *listeners) {
 
 // buildLookups creates the source of all DNS lookups.
 func (a *Agent) buildLookups(ctx context.Context) {
-	opts := lookup.Options{
-		Datacenter: a.cfg.Node.Datacenter, Local: a.cluster, HasState: a.server != nil,
-		API:         http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.routes.ServeHTTP(w, r) }), // a.api is set later
-		Permissions: (&dnsPermissions{Agent: a}).fingerprint, Rand: a.opts.Rand, Log: a.log,
+	dc := strings.ToLower(a.cfg.Node.Datacenter)
+	opts := lookup.CacheOptions{Datacenter: dc, Permissions: (&dnsPermissions{Agent: a}).fingerprint, Rand: a.opts.Rand, Log: a.log}
+	if s := a.server; s != nil {
+		s.lookupStore = &lookup.Store{Datacenter: dc, Replica: refusingStore{s.driver, a.aclRefusal}, Guard: a.aclGuard, Others: s.federation}
+		opts.Next, opts.HasState = s.lookupStore, true
+	} else {
+		opts.Next = lookup.Client{Datacenter: dc, Servers: a.client.servers}
+		opts.ServersLostAt, opts.StillThere = a.client.servers.LostAt, a.stillThere
 	}
-	if a.server == nil {
-		opts.ServersLostAt = a.client.servers.LostAt
+	a.lookups = lookup.NewCache(ctx, a.lookupConfig(), opts)
+}
+
+// stillThere implements lookup.CacheOptions.StillThere. The agent knows the state of its
+// own services, and gossip tells it which nodes have failed or left.
+func (a *Agent) stillThere(instances []catalog.Instance) []catalog.Instance {
+	instances = slices.DeleteFunc(instances, func(i catalog.Instance) bool {
+		return strings.EqualFold(i.Node.Node, a.cfg.Node.Name) && !a.services.IsUp(i.Service.ID)
+	})
+	return withoutFailedNodes(instances, a.lan.Members(), a.cfg.Node.Name)
+}
+
+// withoutFailedNodes returns the instances whose nodes are not failed or left in members,
+// which is sorted by name. An agent that reaches no other member may itself be the one that
+// is cut off, so it does not discard the last instances.
+func withoutFailedNodes(instances []catalog.Instance, members []swim.Member, self string) []catalog.Instance {
+	live := slices.DeleteFunc(slices.Clone(instances), func(i catalog.Instance) bool {
+		n, found := slices.BinarySearchFunc(members, i.Node.Node, func(m swim.Member, name string) int { return strings.Compare(m.Name, name) })
+		return found && !members[n].State.Live() &&
+			slices.ContainsFunc(i.Checks, func(c *catalog.Check) bool { return c.CheckID == catalog.SerfHealth }) // not an external node
+	})
+	if len(live) == 0 && !slices.ContainsFunc(members, func(m swim.Member) bool { return m.State.Live() && m.Name != self }) {
+		return instances
 	}
-	a.lookups = lookup.New(ctx, a.lookupConfig(), opts)
+	return live
 }
 
 // lookupConfig returns the settings that control how DNS lookups read the catalog.
@@ -114,13 +142,13 @@ type hashedRules struct {
 	hash  string
 }
 
-// fingerprint implements lookup.Options.Permissions.
-func (p *dnsPermissions) fingerprint(ctx context.Context) (_ string, current bool, err error) {
+// fingerprint implements lookup.CacheOptions.Permissions.
+func (p *dnsPermissions) fingerprint(ctx context.Context, token access.Credential) (_ string, current bool, err error) {
 	mode := (p.enforcer.current.Load().Mode & security.ACL).Letters() // covers the default policy
 	if !p.aclGuard.ChecksTokens() {
 		return mode, true, nil
 	}
-	id, current, err := p.aclGuard.LastIdentity(ctx, access.FromContext(ctx))
+	id, current, err := p.aclGuard.LastIdentity(ctx, token)
 	if err != nil {
 		return "", false, err
 	}
@@ -132,13 +160,9 @@ func (p *dnsPermissions) fingerprint(ctx context.Context) (_ string, current boo
 	return last.hash + mode, current, nil
 }
 
-// failoverTargets returns the other datacenters that a prepared query on this server
-// can fail over to, along with a function that queries them.
+// failoverTargets implements api.Config.Elsewhere.
 func (a *serverAgent) failoverTargets(ctx context.Context) catalog.Elsewhere {
-	names, incomplete := a.federation.OthersByDistance()
-	e := a.lookups.Elsewhere(ctx, names)
-	e.Incomplete = incomplete
-	return e
+	return a.lookupStore.FailoverTargets(ctx, access.FromContext(ctx))
 }
 
 // seconds converts an SOA field, which is configured in seconds, to a duration.

@@ -12,10 +12,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"praetor/api"
+	"praetor/catalog"
 	"praetor/dns"
 	"praetor/internal/agent/config"
 	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/network"
+	"praetor/swim"
 )
 
 // The agent must pass its DNS settings on to package dns.
@@ -90,4 +92,35 @@ func newResolver(a *Agent, tcp bool) *net.Resolver {
 		}
 		return net.DialUDP("udp", &net.UDPAddr{IP: server.Addr().Next().AsSlice()}, net.UDPAddrFromAddrPort(server))
 	}}
+}
+
+func TestFallbackTrustsGossipUnlessAloneWithNothingLeft(t *testing.T) {
+	instance := func(node string, check string) catalog.Instance {
+		return catalog.Instance{Node: &catalog.Node{Node: node}, Checks: []*catalog.Check{{CheckID: check}}}
+	}
+	for _, tc := range []struct {
+		peer        swim.State // of member c
+		nodes, want string
+	}{
+		{swim.Alive, "abcxz", "cxz"}, {swim.Suspect, "abc", "c"}, {swim.Alive, "ab", ""},
+		{swim.Dead, "abcs", "s"}, {swim.Dead, "abc", "abc"},
+	} {
+		members := []swim.Member{{Name: "a", State: swim.Dead}, {Name: "b", State: swim.Left}, {Name: "c", State: tc.peer},
+			{Name: "s", State: swim.Alive}, {Name: "x", State: swim.Dead}}
+		var all []catalog.Instance
+		for node := range strings.SplitSeq(tc.nodes, "") {
+			if node == "x" { // an external node with a former member's name
+				all = append(all, instance(node, "ping"))
+			} else {
+				all = append(all, instance(node, catalog.SerfHealth))
+			}
+		}
+		got := ""
+		for _, i := range withoutFailedNodes(all, members, "s") {
+			got += i.Node.Node
+		}
+		if got != tc.want {
+			t.Errorf("%+v: got %q", tc, got)
+		}
+	}
 }

@@ -12,7 +12,6 @@ import (
 	"praetor/api"
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/transport"
-	"praetor/internal/lib/entropy"
 	"praetor/kv"
 )
 
@@ -87,7 +86,7 @@ func TestForwardedWriteSkipsAddressCheck(t *testing.T) {
 	}
 	w = httptest.NewRecorder()
 	r.Body = http.NoBody
-	transport.Handler(a.routes, a.cluster, "dc1", entropy.Source{}).ServeHTTP(w, r)
+	transport.Handler(a.routes, a.cluster, http.NotFoundHandler()).ServeHTTP(w, r)
 	if w.Code == http.StatusForbidden {
 		t.Error("a forwarded request was rejected because of the forwarding agent's address")
 	}

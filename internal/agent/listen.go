@@ -22,7 +22,6 @@ import (
 	"praetor/internal/agent/limit"
 	"praetor/internal/lib/gather"
 	"praetor/internal/lib/network"
-	"praetor/ui"
 )
 
 // listeners holds the agent's open ports. They are all opened before anything runs, so
@@ -161,13 +160,10 @@ func (ls *listeners) close() {
 	}
 }
 
-func (a *Agent) serveHTTP(ctx context.Context, ls *listeners, h http.Handler) {
-	if a.cfg.Addresses.TranslateWAN {
-		h = api.TranslateAddresses(a.cfg.Node.Datacenter, h)
-	}
-	h = a.withACLRefusal(a.withUserTokens(withProfiles(func() bool { return a.currentConfig().HTTP.Debug }, a.authorizeProfile, h)))
+func (a *Agent) serveHTTP(ctx context.Context, ls *listeners) {
+	h := a.userHandler()
 	for _, l := range ls.http {
-		s := api.NewServer(ctx, ui.New(a.uiConfig(), httpAccess{a.cfg.HTTP, a.routes.Resolve, h}))
+		s := api.NewServer(ctx, h)
 		s.MaxHeaderBytes = a.cfg.HTTP.MaxHeaderBytes
 		s.ErrorLog = a.trust.ErrorLog()
 		a.http = append(a.http, s)

@@ -5,14 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"net/netip"
 	"time"
 
-	"praetor/dns"
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/federation"
 	"praetor/internal/agent/limit"
+	"praetor/internal/agent/lookup"
 	"praetor/internal/agent/loop"
 	"praetor/internal/agent/telemetry"
 	"praetor/internal/agent/transport"
@@ -28,9 +27,10 @@ import (
 // state and the connections to other datacenters.
 type serverAgent struct {
 	*Agent
-	driver     *driver
-	federation *federation.Federation
-	wal        *wal.WAL // nil if the state is kept only in memory
+	driver      *driver
+	federation  *federation.Federation
+	wal         *wal.WAL // nil if the state is kept only in memory
+	lookupStore *lookup.Store
 }
 
 func (a *serverAgent) serveRole(ctx context.Context, ls *listeners) {
@@ -48,7 +48,7 @@ func (a *serverAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners
 	d := newDriver(core, a.lan, func(err error) { a.fail(a.recordDivergence(err)) }, a.log)
 	d.onRecoveryDone, d.onSecurity = a.renamePeersFile, a.enforce
 	a.driver = d
-	a.cluster = localCluster{&dns.Snapshot{State: d.catalog, Datacenter: a.cfg.Node.Datacenter, Elsewhere: a.failoverTargets}, d}
+	a.cluster = d
 	d.links = transport.NewLinks(ctx, a.dialer(a.trust.HandshakeLAN), raft.NodeID(a.nodeID),
 		func(m server.PeerMessage) {
 			d.TryPost(func(now time.Duration) { d.core.Undelivered(now, m) })
@@ -69,24 +69,15 @@ func (a *serverAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners
 // serveServerPort serves other servers, and agents that forward requests, until ctx is
 // canceled.
 func (a *serverAgent) serveServerPort(ctx context.Context, l net.Listener) {
-	handler := transport.Handler(http.HandlerFunc(a.routes.ServeForwarded), a.cluster, a.cfg.Node.Datacenter, a.opts.Rand)
 	if a.aclGuard != nil {
-		handler = a.aclGuard.InternalHandler(handler)
 		a.spawn(func() { a.aclGuard.Run(ctx) })
 	}
 	a.spawn(func() { a.migrateExternalNodes(ctx) })
 	if a.cfg.Autopilot.Configured {
 		a.spawn(func() { a.initAutopilot(ctx) })
 	}
-	handler = transport.ReportLeader(func() (string, time.Duration) {
-		st := a.driver.core.Status()
-		return st.Address, a.driver.Now() - st.LeaderSince
-	}, handler)
-	if a.aclGuard == nil {
-		handler = transport.WithoutACLs(a.aclRefusal, handler)
-	}
-	handler = transport.RequireOwnCluster(a.driver.core.Status, a.federation.RequireAcceptedCluster(handler))
-	port := transport.NewPort(l, limit.SystemFiles().ServerPortConns(transport.MaxAgentConns+transport.ReservedConns), handler, a.driver.receive, a.log)
+	conns := limit.SystemFiles().ServerPortConns(transport.MaxAgentConns + transport.ReservedConns)
+	port := transport.NewPort(l, conns, a.serverPortHandler(), a.driver.receive, a.log)
 	port.SetGate(a.trust)
 	a.federation.Serve(port)
 	a.spawn(func() { port.Run(ctx) })

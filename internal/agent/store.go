@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"praetor/api"
-	"praetor/dns"
 	"praetor/internal/localcatalog"
 	"praetor/internal/server"
 	"praetor/internal/state"
@@ -124,12 +123,6 @@ func (d *driver) adminCommand(ctx context.Context, cmd []byte) (state.Result, er
 		err = api.Invalidf("%s", res.Err)
 	}
 	return res, err
-}
-
-// localCluster implements transport.Cluster on a server, using the server's own state.
-type localCluster struct {
-	*dns.Snapshot
-	*driver
 }
 
 // Await implements transport.Cluster. It returns immediately, because the local server

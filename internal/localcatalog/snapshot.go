@@ -76,6 +76,12 @@ func (s *State) Health(serviceID string) string {
 	return worst
 }
 
+// IsUp reports whether a service is registered, and neither critical nor in maintenance.
+func (s *State) IsUp(serviceID string) bool {
+	health := s.Health(serviceID)
+	return s.liveService(serviceID) != nil && (health == catalog.Passing || health == catalog.Warning)
+}
+
 // clone returns a copy of c that shares no mutable memory with it.
 func (c Check) clone() Check {
 	c.Probe.Args = slices.Clone(c.Probe.Args)

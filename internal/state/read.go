@@ -43,32 +43,3 @@ func ConfirmAbsence(r Replica) error {
 	}
 	return nil
 }
-
-type maxStaleKey struct{}
-
-// WithMaxStale returns a context for the reads of a DNS query, which accept a replica
-// up to the given age. An age of 0 selects default reads.
-func WithMaxStale(ctx context.Context, age time.Duration) context.Context {
-	return context.WithValue(ctx, maxStaleKey{}, age)
-}
-
-// MaxStale returns the age set by WithMaxStale, if any.
-func MaxStale(ctx context.Context) (age time.Duration, ok bool) {
-	age, ok = ctx.Value(maxStaleKey{}).(time.Duration)
-	return age, ok
-}
-
-type stalenessKey struct{}
-
-// OnStaleness returns a context whose reads call report with the age of the replica
-// that serves them. A server of an older release reports nothing.
-func OnStaleness(ctx context.Context, report func(time.Duration)) context.Context {
-	return context.WithValue(ctx, stalenessKey{}, report)
-}
-
-// ReportStaleness calls the function set by OnStaleness, if any.
-func ReportStaleness(ctx context.Context, age time.Duration) {
-	if report, ok := ctx.Value(stalenessKey{}).(func(time.Duration)); ok && age > 0 {
-		report(age)
-	}
-}

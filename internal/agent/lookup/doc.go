@@ -1,9 +1,22 @@
-// Package lookup finds nodes, services and prepared queries in any datacenter, for DNS
-// and for prepared query failover.
+// Package lookup finds nodes, services and prepared queries for DNS.
 //
-// A [Source] passes lookups in the local datacenter to the source that it wraps. It
-// turns lookups in other datacenters into requests to the agent's own HTTP API, which
-// can route them:
+// Every layer has one method, [Finder.Lookup], which takes a [Request] and returns an
+// [Answer]:
+//
+//	client agent                                server
+//
+//	dns.Server                                  dns.Server
+//	    |                                           |
+//	DNSSource   adds the DNS token              DNSSource
+//	    |                                           |
+//	Cache       falls back during an outage     Cache   (only for other datacenters)
+//	    |                                           |
+//	Client ------- server port ---> Handler --> Store   checks staleness and permissions
+//	                                                |
+//	                                            catalog, or another datacenter
+//
+// The servers of another datacenter serve only the HTTP API, and so do the local ones for
+// blocking queries. Such lookups become API requests (remote.go):
 //
 //	web.service.dc2.consul    GET /v1/health/service/web?dc=dc2&max_stale=...
 //	n1.node.dc2.consul        GET /v1/catalog/node/n1?dc=dc2&max_stale=...
@@ -17,8 +30,8 @@
 //
 // # The cache
 //
-// Every result that comes from another agent is cached. By default, the cache is only a
-// fallback for when no server responds promptly (cached.go). Once an outage is confirmed,
+// Every answer that comes from another agent is cached. By default, the cache is only a
+// fallback for when no server responds promptly (fallback.go). Once an outage is confirmed,
 // lookups stop waiting, and a single probe watches for its end (outage.go). With
 // [Config.UseCache], lookups are served from the cache first, and blocking queries keep
 // services and nodes current.

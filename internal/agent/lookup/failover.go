@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
-	"praetor/api"
 	"praetor/catalog"
-	"praetor/internal/state"
+	"praetor/internal/access"
 )
 
 const (
@@ -27,18 +27,24 @@ const (
 	penaltyPeriod  = 30 * time.Second
 )
 
-// Elsewhere returns the failover targets for a prepared query, along with a function
-// that queries them. nearest lists the other datacenters, nearest first. Each
-// datacenter gets at most half of the remaining time.
-func (s *Source) Elsewhere(ctx context.Context, nearest []string) catalog.Elsewhere {
+// FailoverTargets returns the datacenters that a prepared query with that token can fail
+// over to, along with a function that queries them.
+func (s *Store) FailoverTargets(ctx context.Context, token access.Credential) catalog.Elsewhere {
+	return s.failoverTargets(ctx, Request{Subject: Subject{Token: token}, MaxStale: anyAge}, new(time.Duration))
+}
+
+// failoverTargets is like FailoverTargets for the lookup r. Each datacenter gets at most
+// half of the remaining time. *oldest is raised to the age of each response.
+func (s *Store) failoverTargets(ctx context.Context, r Request, oldest *time.Duration) catalog.Elsewhere {
+	nearest, incomplete := s.Others.OthersByDistance()
 	if len(nearest) == 0 {
-		return catalog.Elsewhere{}
+		return catalog.Elsewhere{Incomplete: incomplete}
 	}
 	deadline := time.Now().Add(failoverTimeout)
 	if d, ok := ctx.Deadline(); ok && d.Before(deadline) {
 		deadline = d
 	}
-	return catalog.Elsewhere{Nearest: nearest, Ask: func(dc string, q *catalog.Query) ([]catalog.Instance, error) {
+	return catalog.Elsewhere{Nearest: nearest, Incomplete: incomplete, Ask: func(dc string, q *catalog.Query) ([]catalog.Instance, error) {
 		timeout := time.Until(deadline) / 2
 		failedAt, ok := s.lastTimeout.Load(dc)
 		// A penalized timeout is not recorded below, so the penalty expires and a later
@@ -49,39 +55,23 @@ func (s *Source) Elsewhere(ctx context.Context, nearest []string) catalog.Elsewh
 		}
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		found, err := s.selectRemote(ctx, dc, &q.Service)
+		service := Subject{Kind: Service, Datacenter: dc, Name: q.Service.Service, Token: r.Token}
+		a, err := s.lookupRemote(ctx, Request{Subject: service, MaxStale: min(r.MaxStale, failoverMaxStale)}, queryFilters(&q.Service))
+		*oldest = max(*oldest, a.Age)
 		switch {
 		case err == nil:
 			s.lastTimeout.Delete(dc)
 		case !penalized && errors.Is(err, context.DeadlineExceeded):
 			s.lastTimeout.Store(dc, time.Now())
 		}
-		return found, err
+		return slices.DeleteFunc(a.Instances, func(i catalog.Instance) bool { return !q.Service.Selects(i) }), err
 	}}
 }
 
-// selectRemote returns the instances in another datacenter that match a query.
-func (s *Source) selectRemote(ctx context.Context, dc string, q *catalog.ServiceQuery) ([]catalog.Instance, error) {
-	maxStale, hasLimit := state.MaxStale(ctx)
-	if !hasLimit || maxStale > failoverMaxStale {
-		maxStale = failoverMaxStale
-	}
-	var found []api.ServiceEntry
-	if _, err := s.get(ctx, "/v1/health/service/"+q.Service, addQueryFilters(remoteReadParams(dc, maxStale), q), &found); err != nil {
-		return nil, err
-	}
-	var selected []catalog.Instance
-	for _, i := range toInstances(found) {
-		if q.Selects(i) {
-			selected = append(selected, i)
-		}
-	}
-	return selected, nil
-}
-
-// addQueryFilters adds parameters to v that let the remote datacenter filter out most
-// of the instances that do not match the query.
-func addQueryFilters(v url.Values, q *catalog.ServiceQuery) url.Values {
+// queryFilters returns parameters that let the remote datacenter filter out most of the
+// instances that do not match the query.
+func queryFilters(q *catalog.ServiceQuery) url.Values {
+	v := url.Values{}
 	if q.OnlyPassing && len(q.IgnoreCheckIDs) == 0 {
 		v.Set("passing", "")
 	}

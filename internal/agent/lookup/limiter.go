@@ -23,20 +23,20 @@ type limiter struct {
 	total   int
 }
 
-// acquire reserves a slot for key until release is called. ok is false if no slot is
+// acquire reserves a slot for key until release is called. It returns false if no slot is
 // available.
-func (l *limiter) acquire(key string) (release func(), ok bool) {
+func (l *limiter) acquire(key string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.total == maxPendingTotal || l.pending[key] == maxPendingPerKey {
-		return nil, false
+		return false
 	}
 	if l.pending == nil {
 		l.pending = map[string]int{}
 	}
 	l.pending[key]++
 	l.total++
-	return func() { l.release(key) }, true
+	return true
 }
 
 func (l *limiter) release(key string) {

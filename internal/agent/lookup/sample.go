@@ -4,28 +4,27 @@ import (
 	"context"
 	"maps"
 	"strings"
-	"time"
 
 	"praetor/catalog"
 )
 
-// reconcile returns the response to r, given a server's sample of the given staleness.
+// reconcile returns the response to r, given a server's sample.
 // A sample that holds every match can prove that the cached result is out of date. The
 // result is then replaced first, so that an outage cannot undo what the client has seen.
-func (s *Source) reconcile(ctx context.Context, r request, sample answer, staleness time.Duration) (answer, error) {
-	last, known := s.cache.Get(r.key)
-	if known && last.Age < staleness && last.Value.isOrderedFor(r) {
+func (c *Cache) reconcile(ctx context.Context, r Request, sample Answer) (Answer, error) {
+	last, known := c.answers.Get(r.Subject)
+	if known && last.Age < sample.Age && last.Value.isOrderedFor(r) {
 		return last.Value, nil
 	}
-	f := r.filter
-	f.IPv6 = f.IPv6 || r.client.IPv6
+	f := r.Filter
+	f.IPv6 = f.IPv6 || r.Client.IPv6
 	if sample.isPartial() || maps.Equal(sample.matches(f), last.Value.matches(f)) {
 		return sample, nil
 	}
-	return s.updateShared(ctx, r.whole())
+	return c.fetch(ctx, r.whole())
 }
 
-func (a answer) isPartial() bool { return a.partial || a.query != nil && a.query.Execution.Partial }
+func (a Answer) isPartial() bool { return a.Partial || a.Query != nil && a.Query.Execution.Partial }
 
 // A subset names the instances that have a tag, or else those with an IPv6 address.
 type subset struct {
@@ -35,7 +34,7 @@ type subset struct {
 
 // indexed returns a with its subsets, so that the cost of matches depends on the size of
 // its result rather than on the size of the service.
-func (a answer) indexed() answer {
+func (a Answer) indexed() Answer {
 	a.subsets = map[subset][]catalog.Instance{}
 	add := func(s subset, i catalog.Instance) { a.subsets[s] = append(a.subsets[s], i) }
 	ipv6 := catalog.Filter{IPv6: true}
@@ -57,7 +56,7 @@ type endpoint struct {
 }
 
 // matches returns the set of instances in a that match f.
-func (a answer) matches(f catalog.Filter) map[endpoint]bool {
+func (a Answer) matches(f catalog.Filter) map[endpoint]bool {
 	candidates := a.allInstances()
 	switch {
 	case a.subsets == nil:

@@ -1,9 +1,8 @@
-package lookup_test
+package lookup
 
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -19,8 +18,11 @@ import (
 	"praetor/api/apitest"
 	"praetor/catalog"
 	"praetor/dns"
-	"praetor/internal/agent/lookup"
+	"praetor/internal/access"
+	"praetor/internal/agent/transport"
 	"praetor/internal/dev/script"
+	"praetor/internal/lib/entropy"
+	"praetor/internal/wan"
 )
 
 // TestScripts runs testdata/*.txt on three datacenters, each with one server. The
@@ -48,17 +50,17 @@ func newFixture(t *testing.T) *fixture {
 	for _, dc := range []string{"dc2", "dc3"} {
 		f.servers[dc] = api.New(api.Config{Datacenter: dc, Agent: &apitest.Agent{}, Store: apitest.NewStore()})
 	}
-	cfg := lookup.Config{} // without a cache, every query shows the current state of the links
-	store := apitest.NewStore()
-	var source *lookup.Source
-	elsewhere := func(ctx context.Context) catalog.Elsewhere { return source.Elsewhere(ctx, f.Names()[1:]) }
-	server := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: store, Datacenters: f, Elsewhere: elsewhere})
-	f.servers["dc1"] = server
-	local := &dns.Snapshot{State: func() *catalog.State { return store.View().Catalog }, Datacenter: "dc1", Elsewhere: elsewhere}
-	source = lookup.New(t.Context(), cfg, lookup.Options{Datacenter: "dc1", Local: local, HasState: true, API: server})
-	f.client = api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Forward: server})
-	for _, src := range []dns.Source{source, lookup.New(t.Context(), cfg, lookup.Options{Datacenter: "dc1", Local: local, API: f.client})} {
-		h, err := dns.NewHandler(dns.DefaultConfig(), src)
+	replica := apitest.NewStore()
+	store := &Store{Datacenter: "dc1", Replica: replica, Others: f}
+	elsewhere := func(ctx context.Context) catalog.Elsewhere {
+		return store.FailoverTargets(ctx, access.FromContext(ctx))
+	}
+	f.servers["dc1"] = api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: replica, Datacenters: f, Elsewhere: elsewhere})
+	f.client = api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Forward: f.servers["dc1"]})
+	port := transport.Handler(f.servers["dc1"], nil, Handler(store, "dc1", entropy.Source{}))
+	for _, finder := range []Finder{store, Client{"dc1", server{port}}} {
+		// Without a cache, every query shows the current state of the links.
+		h, err := dns.NewHandler(dns.DefaultConfig(), source(NewCache(t.Context(), Config{}, CacheOptions{Datacenter: "dc1", Next: finder}), ""))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -70,6 +72,21 @@ func newFixture(t *testing.T) *fixture {
 // Names implements api.Datacenters.
 func (f *fixture) Names() []string { return []string{"dc1", "dc3", "dc2"} }
 
+// AwaitNames implements OtherDatacenters.
+func (f *fixture) AwaitNames(context.Context) error { return nil }
+
+// OthersByDistance implements OtherDatacenters.
+func (f *fixture) OthersByDistance() ([]string, bool) { return f.Names()[1:], false }
+
+// Do implements OtherDatacenters.
+func (f *fixture) Do(dc string, r *http.Request) (*http.Response, error) {
+	h, err := f.Forward(dc)
+	if err != nil {
+		return nil, err
+	}
+	return server{h}.RoundTrip(r)
+}
+
 // Coordinates implements api.Datacenters.
 func (f *fixture) Coordinates() []api.DatacenterCoordinates { return nil }
 
@@ -79,7 +96,7 @@ func (f *fixture) Check(context.Context) ([]api.ServerReach, error) { return nil
 // Forward implements api.Datacenters.
 func (f *fixture) Forward(dc string) (http.Handler, error) {
 	if !slices.Contains(f.Names(), dc) {
-		return nil, errors.New("No path to datacenter \"" + dc + "\"")
+		return nil, &wan.NoPathError{Datacenter: dc}
 	}
 	return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		switch f.links[dc] {

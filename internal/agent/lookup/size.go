@@ -1,8 +1,6 @@
 package lookup
 
 import (
-	"time"
-
 	"praetor/catalog"
 	"praetor/internal/lib/cache"
 )
@@ -19,28 +17,15 @@ const (
 	groupQueries
 )
 
-func (a answer) isEmpty() bool {
-	return a.node == nil && a.instanceCount()+len(a.holders.Nodes)+len(a.holders.Services)+len(a.datacenters) == 0
-}
-
-func (a answer) instanceCount() int { return len(a.allInstances()) }
-
-func (a answer) allInstances() []catalog.Instance {
-	if a.query != nil {
-		return a.query.Execution.Instances
-	}
-	return a.instances
-}
-
-// result returns a in the form in which it is cached under k.
-func (a answer) result(k key, index uint64, staleness time.Duration) cache.Result[answer] {
-	r := cache.Result[answer]{Value: a, Index: index, Staleness: staleness, Size: entrySize + len(k.name) + a.size()}
+// result returns a in the form in which it is cached under s.
+func (a Answer) result(s Subject) cache.Result[Answer] {
+	r := cache.Result[Answer]{Value: a, Index: a.Index, Staleness: a.Age, Size: entrySize + len(s.Name) + a.size()}
 	switch {
 	case a.isEmpty():
 		r.Group = groupEmpty
-	case k.kind == kindQuery:
+	case s.Kind == Query:
 		r.Group = groupQueries
-	case k.kind == kindNode || k.kind == kindAddress:
+	case s.Kind == Node || s.Kind == Address:
 		r.Group = groupNodes
 	default:
 		r.Group = groupServices
@@ -58,16 +43,16 @@ const (
 )
 
 // size estimates the memory that a refers to, in bytes.
-func (a answer) size() int {
-	n := instancesSize(a.instances) + nodeSize(a.node) + stringsSize(a.holders.Services...) + stringsSize(a.datacenters...)
+func (a Answer) size() int {
+	n := instancesSize(a.Instances) + nodeSize(a.Node) + stringsSize(a.Holders.Services...) + stringsSize(a.Datacenters...)
 	for _, members := range a.subsets {
 		n += memberSize * (1 + len(members))
 	}
-	for _, node := range a.holders.Nodes {
+	for _, node := range a.Holders.Nodes {
 		n += nodeSize(node)
 	}
-	if a.query != nil {
-		n += instancesSize(a.query.Execution.Instances)
+	if a.Query != nil {
+		n += instancesSize(a.Query.Execution.Instances)
 	}
 	return n
 }

@@ -35,6 +35,12 @@ func (r *Registry) WatchServices() (list []*catalog.Service, changed <-chan stru
 	return list, changed
 }
 
+// IsUp reports whether a service is registered, and neither critical nor in maintenance.
+func (r *Registry) IsUp(id string) (up bool) {
+	r.loop.Call(r.ctx, func(time.Duration) { up = r.state.IsUp(id) })
+	return up
+}
+
 // Checks implements api.Registry.
 func (r *Registry) Checks() []*catalog.Check {
 	var out []*catalog.Check

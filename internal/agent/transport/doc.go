@@ -15,9 +15,8 @@
 // proxy.go relays those requests and their responses.
 // forward.go drives package forward, which selects a server and never resends a
 // write that may have been applied. leader.go helps it find the servers that
-// have a leader. rpc_client.go sends the agent's internal requests, for its
-// services and for DNS, and rpc_server.go serves them. The [Cluster] interface
-// describes these requests on both sides.
+// have a leader. rpc_client.go sends the agent's own requests, which [Cluster]
+// describes, and rpc_server.go serves them. DNS lookups belong to package lookup.
 //
 // Package trust encrypts the connections and decides who may open one
 // (secure.go).

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"time"
 
+	"praetor/internal/access"
 	"praetor/internal/agenttags"
 	"praetor/internal/header"
 	"praetor/internal/iopolicy/forward"
@@ -43,7 +44,7 @@ func ReportLeader(leader func() (string, time.Duration), h http.Handler) http.Ha
 			switch addr, age := leader(); {
 			case r.URL.Path == pathProbe && r.Header.Get(header.NoHold) == "probe": // exempt from the API's rate limits
 				w.Header().Set(header.LeaderAge, age.String())
-				writeJSON(w, addr, nil)
+				access.WriteResponse(w, addr, nil)
 				return
 			case addr == "":
 				w.Header().Set(header.Leaderless, "1")

@@ -4,15 +4,13 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
-
-	"praetor/internal/lib/entropy"
 )
 
 // A key can be any string, so the path of a forwarded request must arrive unchanged.
 func TestForwardedPathsAreNotCleaned(t *testing.T) {
 	var got string
 	apiHandler := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got = r.URL.Path })
-	h := Handler(apiHandler, nil, "dc1", entropy.Source{})
+	h := Handler(apiHandler, nil, nil)
 	for _, path := range []string{"/v1/kv/a", "/v1/kv/a//b", "/v1/kv/a/", "/v1/kv//", "/v1/kv/../x"} {
 		got = ""
 		w := httptest.NewRecorder()

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"praetor/dns"
 	"praetor/internal/agenttags"
 	"praetor/internal/datadir"
 	"praetor/internal/iopolicy/forward"
@@ -21,11 +20,10 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// Cluster is the interface through which the agent makes its own requests, as opposed
-// to user requests: registering services and checks, and resolving DNS queries. A
-// server uses its local state. A client sends the requests to a server.
+// Cluster is the interface through which the agent keeps its own node, services and
+// checks in the catalog. A server uses its local state. A client sends the requests to a
+// server.
 type Cluster interface {
-	dns.Source
 	// Await waits until a server is known or ctx is done.
 	Await(ctx context.Context)
 	// Write appends a command to the replicated log.

@@ -234,6 +234,18 @@ func (c *Cache[K, V]) Pin(key K) (unpin func()) {
 	}
 }
 
+// All returns every result, without marking any as used.
+func (c *Cache[K, V]) All() map[K]Item[V] {
+	now := time.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all := make(map[K]Item[V], len(c.entries))
+	for key, e := range c.entries {
+		all[key] = c.item(e, now)
+	}
+	return all
+}
+
 // RemoveFunc removes the entries whose keys match.
 func (c *Cache[K, V]) RemoveFunc(matches func(K) bool) {
 	c.mu.Lock()

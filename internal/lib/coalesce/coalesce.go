@@ -29,26 +29,41 @@ type Group[K comparable, V any] struct {
 type batch[V any] struct {
 	open  bool // the request has not begun, so callers may join; guarded by Group.mu
 	done  chan struct{}
-	value V
-	ok    bool
+	value *V // nil unless the request succeeded
 }
 
-// Do returns the result of calling read, or of another caller's read for the same key.
-// Callers must not modify a shared value. Errors are not shared, because they may be
-// due to one caller's deadline. read must return promptly once ctx is done.
-func (g *Group[K, V]) Do(ctx context.Context, key K, read func() (V, error)) (V, error) {
+// A Turn is a caller's duty to send the request of a batch. The zero value has no batch.
+type Turn[K comparable, V any] struct {
+	group *Group[K, V]
+	key   K
+	batch *batch[V]
+}
+
+// Join returns the result of another caller's read for the same key, which must not be
+// modified. Otherwise the caller must read for itself, and then end the turn:
+//
+//	shared, turn := g.Join(ctx, key)
+//	if shared != nil {
+//		return *shared, nil
+//	}
+//	defer turn.End()
+//	value, err := read()
+//	if err == nil {
+//		turn.Share(value)
+//	}
+//
+// Errors are not shared, because they may be due to one caller's deadline.
+func (g *Group[K, V]) Join(ctx context.Context, key K) (shared *V, _ Turn[K, V]) {
 	g.mu.Lock()
 	previous := g.latest[key]
 	if previous != nil && previous.open {
 		g.mu.Unlock()
 		select {
 		case <-previous.done:
-			if previous.ok {
-				return previous.value, nil
-			}
+			shared = previous.value
 		case <-ctx.Done():
 		}
-		return read()
+		return shared, Turn[K, V]{}
 	}
 	b := &batch[V]{open: previous != nil, done: make(chan struct{})}
 	if g.latest == nil {
@@ -56,7 +71,6 @@ func (g *Group[K, V]) Do(ctx context.Context, key K, read func() (V, error)) (V,
 	}
 	g.latest[key] = b
 	g.mu.Unlock()
-	defer g.finish(key, b)
 	if previous != nil {
 		select {
 		case <-previous.done:
@@ -66,17 +80,25 @@ func (g *Group[K, V]) Do(ctx context.Context, key K, read func() (V, error)) (V,
 		b.open = false
 		g.mu.Unlock()
 	}
-	value, err := read()
-	b.value, b.ok = value, err == nil
-	return value, err
+	return nil, Turn[K, V]{g, key, b}
 }
 
-// finish releases the callers that wait for b.
-func (g *Group[K, V]) finish(key K, b *batch[V]) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.latest[key] == b {
-		delete(g.latest, key)
+// Share sets the result for the other callers in the batch.
+func (t Turn[K, V]) Share(value V) {
+	if t.batch != nil {
+		t.batch.value = new(value)
 	}
-	close(b.done)
+}
+
+// End releases the other callers in the batch.
+func (t Turn[K, V]) End() {
+	if t.batch == nil {
+		return
+	}
+	t.group.mu.Lock()
+	defer t.group.mu.Unlock()
+	if t.group.latest[t.key] == t.batch {
+		delete(t.group.latest, t.key)
+	}
+	close(t.batch.done)
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-func TestDo(t *testing.T) {
+func TestJoin(t *testing.T) {
 	const rtt = maxDelay / 2
 	for _, test := range []struct {
 		name     string
@@ -45,8 +45,17 @@ func TestDo(t *testing.T) {
 				start, got, took := time.Now(), make([]int64, len(test.keys)), make([]time.Duration, len(test.keys))
 				for i, key := range test.keys {
 					callers.Go(func() {
-						got[i], _ = g.Do(t.Context(), key, read)
-						took[i] = time.Since(start)
+						defer func() { took[i] = time.Since(start) }()
+						shared, turn := g.Join(t.Context(), key)
+						if shared != nil {
+							got[i] = *shared
+							return
+						}
+						defer turn.End()
+						var err error
+						if got[i], err = read(); err == nil {
+							turn.Share(got[i])
+						}
 					})
 					synctest.Wait()
 				}

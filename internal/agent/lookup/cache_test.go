@@ -16,13 +16,11 @@ import (
 
 	"praetor/api"
 	"praetor/catalog"
-	"praetor/dns"
-	"praetor/internal/access"
 )
 
 // remote is a datacenter whose only service is web, seen from a client agent.
 type remote struct {
-	*Source
+	*Cache
 	t *testing.T
 
 	mu sync.Mutex
@@ -42,7 +40,7 @@ const hang = 24 * time.Hour
 func withRemote(t *testing.T, cfg Config, test func(*remote)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &remote{t: t, remoteState: remoteState{port: 1}}
-		r.Source = New(t.Context(), cfg, Options{Datacenter: "dc1", API: r, Log: slog.New(slog.NewTextHandler(r, nil))})
+		r.Cache = NewCache(t.Context(), cfg, CacheOptions{Datacenter: "dc1", Next: Client{"dc1", server{r}}, Log: slog.New(slog.NewTextHandler(r, nil))})
 		test(r)
 	})
 }
@@ -90,10 +88,10 @@ const failure = -1
 // want looks up a service with a token and checks its port and the time taken.
 func (r *remote) want(name, token string, wantPort int, wantTime time.Duration) {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(access.Credential{Secret: token}.NewContext(r.t.Context()), fetchTimeout)
+	ctx, cancel := context.WithTimeout(r.t.Context(), fetchTimeout)
 	defer cancel()
 	start, port := time.Now(), 0
-	if found, err := r.Service(ctx, "dc2", name); err != nil {
+	if found, err := source(r, token).Service(ctx, "dc2", name); err != nil {
 		port = failure
 	} else if len(found) > 0 {
 		port = found[0].Service.Port
@@ -139,7 +137,7 @@ func TestOutageIsWaitedForAndLoggedOnce(t *testing.T) {
 func TestOutageLogReportsThatNothingWasServed(t *testing.T) {
 	withRemote(t, Config{MaxStale: time.Second}, func(r *remote) {
 		r.set(remoteState{delay: hang})
-		r.suspect(newRequest(kindService, "dc2", "web"), errors.Join(errors.New("a"), errors.New("b")))
+		r.suspect(Request{Subject: Subject{Datacenter: "dc2", Name: "web"}}, errors.Join(errors.New("a"), errors.New("b")))
 		time.Sleep(time.Second)
 		synctest.Wait()
 		if log := r.log.String(); !strings.HasSuffix(log, `max_stale=1s error="a; b" served_from_cache=0`+"\n") {
@@ -154,7 +152,7 @@ func TestWatchedNameReportsOutageOnceGossipLosesServers(t *testing.T) {
 		r.set(remoteState{delay: hang})
 		time.Sleep(10 * time.Second)
 		r.want("web", "", 1, 0)
-		r.cache.ServersLostAt = time.Now
+		r.answers.ServersLostAt = time.Now
 		r.want("web", "", 1, fallbackWait)
 		time.Sleep(1250 * time.Millisecond)
 		if r.want("web", "", 1, 0); r.gauge("outages") != 1 || r.gauge("age_seconds") != 12 {
@@ -240,7 +238,7 @@ func TestMadeUpNamesEvictNothingAndStartNoWatch(t *testing.T) {
 		for i := range cacheLimits.Entries + 10 {
 			r.want(fmt.Sprint("x", i), "", 0, 0)
 		}
-		if got := r.cache.Usage(); got.Entries != cacheLimits.Entries+1 || got.Watches != 1 {
+		if got := r.answers.Usage(); got.Entries != cacheLimits.Entries+1 || got.Watches != 1 {
 			t.Errorf("usage = %+v, want %d entries and 1 watch", got, cacheLimits.Entries+1)
 		}
 		r.set(remoteState{status: 500})
@@ -265,21 +263,20 @@ func TestReloadStopsWatchesAndDiscardsResults(t *testing.T) {
 
 // largeService is a local datacenter with one service.
 type largeService struct {
-	dns.Source
 	instances []catalog.Instance
 	wholes    int // reads of the whole service
 	err       error
 }
 
-func (l *largeService) Service(_ context.Context, _, name string) ([]catalog.Instance, error) {
-	if name == "web" { // rather than a probe
+func (l *largeService) Lookup(_ context.Context, r Request) (Answer, error) {
+	if r.Limit > 0 {
+		s := catalog.SampleOf(l.instances, r.Filter, r.Limit, rand.New(rand.NewPCG(1, 1)))
+		return Answer{Instances: s.Instances, Partial: s.Partial}, l.err
+	}
+	if r.Name == "web" { // rather than a probe
 		l.wholes++
 	}
-	return l.instances, l.err
-}
-
-func (l *largeService) Sample(_ context.Context, _ *rand.Rand, _, _ string, f catalog.Filter, limit int) (catalog.Sample, error) {
-	return catalog.SampleOf(l.instances, f, limit, rand.New(rand.NewPCG(1, 1))), l.err
+	return Answer{Instances: l.instances}, l.err
 }
 
 // newLargeService returns 100 instances. The first three have the tag V1 and an IPv6
@@ -303,13 +300,13 @@ func TestOutageDoesNotUndoCompleteSample(t *testing.T) {
 	}{{catalog.Filter{}, 200}, {catalog.Filter{Tags: []string{"v1"}}, 8}, {catalog.Filter{IPv6: true}, 8}} {
 		synctest.Test(t, func(t *testing.T) {
 			local := newLargeService()
-			s := New(t.Context(), Config{MaxStale: time.Hour}, Options{Datacenter: "dc1", Local: local, Log: slog.New(slog.DiscardHandler)})
+			s := source(NewCache(t.Context(), Config{MaxStale: time.Hour}, CacheOptions{Datacenter: "dc1", Next: local, Log: slog.New(slog.DiscardHandler)}), "")
 			c.filter.Health = catalog.NotCritical
 			want := func(first string, wholes int) {
 				t.Helper()
 				got, err := s.Sample(t.Context(), nil, "dc1", "web", c.filter, c.limit)
 				var ids []string
-				for e := range (answer{instances: got.Instances}).matches(c.filter) {
+				for e := range (Answer{Instances: got.Instances}).matches(c.filter) {
 					ids = append(ids, e.id)
 				}
 				if err != nil || slices.Min(ids) != first || local.wholes != wholes {
@@ -332,7 +329,7 @@ func TestOutageDoesNotUndoCompleteSample(t *testing.T) {
 func TestLargeServiceIsRarelyFetchedWhole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		local := newLargeService()
-		s := New(t.Context(), Config{MaxStale: time.Hour}, Options{Datacenter: "dc1", Local: local})
+		s := source(NewCache(t.Context(), Config{MaxStale: time.Hour}, CacheOptions{Datacenter: "dc1", Next: local}), "")
 		want := func(instances, wholes int) {
 			t.Helper()
 			got, err := s.Sample(t.Context(), nil, "dc1", "web", catalog.Filter{}, 8)
@@ -359,7 +356,7 @@ func TestConcurrentLookupsShareRequestsPerToken(t *testing.T) {
 		var clients sync.WaitGroup
 		for i := range 20 {
 			clients.Go(func() {
-				found, err := r.Service(access.Credential{Secret: tokens[i%2]}.NewContext(r.t.Context()), "dc2", "web")
+				found, err := source(r, tokens[i%2]).Service(r.t.Context(), "dc2", "web")
 				if err != nil || len(found) != 1 || found[0].Service.Port != 2 {
 					r.t.Errorf("got %v, %v; want port 2", found, err)
 				}

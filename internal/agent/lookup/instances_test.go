@@ -1,10 +1,12 @@
-package transport
+package lookup
 
 import (
+	"net/netip"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"praetor/catalog"
 )
@@ -22,11 +24,13 @@ func testInstances() []catalog.Instance {
 	}
 }
 
+var answerFields = cmp.Options{cmp.AllowUnexported(Answer{}), cmpopts.EquateComparable(netip.Addr{})}
+
 func TestInstancesRoundTrip(t *testing.T) {
 	for n := range 3 {
-		want := testInstances()[:n]
+		want := Answer{Instances: testInstances()[:n], Partial: n == 1}
 		got, err := decodeInstances(appendInstances(nil, want))
-		if d := cmp.Diff(want, got); err != nil || d != "" {
+		if d := cmp.Diff(want, got, answerFields); err != nil || d != "" {
 			t.Errorf("%d instances: %v %s", n, err, d)
 		}
 	}
@@ -52,14 +56,14 @@ func TestDecodeInstancesRejectsWrongRowType(t *testing.T) {
 }
 
 func FuzzDecodeInstances(f *testing.F) {
-	f.Add(appendInstances(nil, testInstances()))
+	f.Add(appendInstances(nil, Answer{Instances: testInstances(), Partial: true}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		instances, err := decodeInstances(b)
 		if err != nil {
 			return
 		}
 		decoded, err := decodeInstances(appendInstances(nil, instances))
-		if d := cmp.Diff(instances, decoded); err != nil || d != "" {
+		if d := cmp.Diff(instances, decoded, answerFields); err != nil || d != "" {
 			t.Errorf("round trip failed: %v %s", err, d)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,12 +14,37 @@ import (
 
 	"praetor/api"
 	"praetor/catalog"
+	"praetor/internal/access"
 )
 
-// newSource returns the Source of a client agent in dc1 that has the given HTTP API.
-func newSource(t testing.TB, cfg Config, h http.Handler) *Source {
-	return New(t.Context(), cfg, Options{Datacenter: "dc1", API: h, Log: slog.New(slog.DiscardHandler)})
+// server is an http.RoundTripper that runs a handler.
+type server struct{ http.Handler }
+
+func (s server) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	s.ServeHTTP(w, r)
+	return w.Result(), r.Context().Err()
 }
+
+// source returns the DNSSource of an agent in dc1 with the given DNS token.
+func source(f Finder, token string) *DNSSource {
+	return &DNSSource{Finder: f, Datacenter: "dc1", Token: func() access.Credential { return access.Credential{Secret: token} }}
+}
+
+// newSource returns the DNSSource of a client agent in dc1 whose server has the given handler.
+func newSource(t testing.TB, cfg Config, h http.Handler) *DNSSource {
+	opts := CacheOptions{Datacenter: "dc1", Next: Client{"dc1", server{h}}, Log: slog.New(slog.DiscardHandler)}
+	return source(NewCache(t.Context(), cfg, opts), "")
+}
+
+// oneOther is a single other datacenter, dc2.
+type oneOther struct {
+	OtherDatacenters
+	server
+}
+
+func (o oneOther) Do(_ string, r *http.Request) (*http.Response, error) { return o.RoundTrip(r) }
+func (o oneOther) OthersByDistance() ([]string, bool)                   { return []string{"dc2"}, false }
 
 func TestConfigControlsStaleness(t *testing.T) {
 	for _, test := range []struct {
@@ -42,7 +68,7 @@ func TestConfigControlsStaleness(t *testing.T) {
 // A response that is not valid JSON, or is too long, must yield an error rather than an
 // empty service.
 func TestMalformedResponseIsAnError(t *testing.T) {
-	for _, body := range []string{"", "<html>", `[{"Node"`, strings.Repeat(" ", maxResponseBytes+1)} {
+	for _, body := range []string{"", "<html>", `[{"Node"`, strings.Repeat(" ", access.MaxResponse) + "[]"} {
 		s := newSource(t, Config{}, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) }))
 		if found, err := s.Service(t.Context(), "dc2", "web"); err == nil {
 			t.Errorf("Service() with a malformed %d-byte response = %v, want an error", len(body), found)
@@ -81,8 +107,8 @@ func TestPendingLookupsAreLimitedPerDatacenter(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if s.limiter.total != 0 || len(s.limiter.pending) != 0 {
-		t.Errorf("slots were not released: %+v", &s.limiter)
+	if l := &s.Finder.(*Cache).limiter; l.total != 0 || len(l.pending) != 0 {
+		t.Errorf("slots were not released: %+v", l)
 	}
 }
 
@@ -91,15 +117,15 @@ func TestPendingLookupsAreLimitedPerDatacenter(t *testing.T) {
 func TestUnresponsiveDatacenterDelaysFewClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		down := true
-		s := newSource(t, Config{}, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s := &Store{Others: oneOther{server: server{http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if down {
 				<-r.Context().Done()
 			}
 			_, _ = io.WriteString(w, "[]")
-		}))
+		})}}}
 		query := func() (elapsed time.Duration, err error) {
 			start := time.Now()
-			_, err = s.Elsewhere(t.Context(), []string{"dc2"}).Ask("dc2", &catalog.Query{})
+			_, err = s.FailoverTargets(t.Context(), access.Credential{}).Ask("dc2", &catalog.Query{})
 			return time.Since(start), err
 		}
 		for _, want := range []time.Duration{failoverTimeout / 2, penaltyTimeout, penaltyTimeout} {

@@ -1,0 +1,141 @@
+package lookup
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"praetor/catalog"
+	"praetor/internal/lib/cache"
+	"praetor/internal/lib/panics"
+)
+
+const (
+	// fallbackWait is how long a lookup waits for a server before it uses the last
+	// known answer. It is long enough to fail over from one unresponsive server, and
+	// below the shortest timeout of common resolvers, which is one second.
+	fallbackWait = 750 * time.Millisecond
+	// outageWait is how long a lookup without a usable answer waits during an outage.
+	outageWait = 250 * time.Millisecond
+	// fetchTimeout limits a fetch that no client waits for.
+	fetchTimeout = 4 * time.Second
+	maxRefetches = 4 // see tryRefetch
+)
+
+// errAllGone is not reported as an empty answer, because new instances may exist.
+var errAllGone = errors.New("no server responds, and all cached instances are gone")
+
+// lookupKnown asks a server, and falls back to the last known answer unless the server
+// responds promptly.
+func (c *Cache) lookupKnown(ctx context.Context, r Request) (Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, fallbackWait)
+	defer cancel()
+	a, err := c.fetch(ctx, r)
+	if err == nil || isDefinite(err) {
+		return a, err
+	}
+	if ctx.Err() != nil && c.tryRefetch() { // a lookup that is merely slow must still update its answer
+		go c.fetchSlowly(r.whole())
+	}
+	c.suspect(r, err)
+	if last, known := c.lastKnown(r); known {
+		return c.fallBack(r, last)
+	}
+	return Answer{}, err
+}
+
+// lookupUnknown serves a request that has no usable answer to fall back on. During an
+// outage, few such requests may wait, and only briefly, so that they cannot occupy the
+// DNS server.
+func (c *Cache) lookupUnknown(ctx context.Context, r Request) (Answer, error) {
+	var cancel context.CancelFunc
+	switch {
+	case c.outageOf(r.Datacenter) == nil:
+		ctx, cancel = context.WithCancel(ctx)
+		defer time.AfterFunc(fallbackWait, func() { c.cancelIfOutage(ctx, cancel, r) }).Stop()
+	case c.limiter.acquire(".outage"):
+		defer c.limiter.release(".outage")
+		ctx, cancel = context.WithTimeout(ctx, outageWait)
+	default:
+		return Answer{}, errTooManyLookups
+	}
+	defer cancel()
+	a, err := c.fetch(ctx, r)
+	if err != nil && !isDefinite(err) && r.cacheable {
+		if last, known := c.lastKnown(r); known { // the outage may have become known meanwhile
+			return c.fallBack(r, last)
+		}
+	}
+	return a, err
+}
+
+// lastKnown returns the cached answer for r, unless it is too old. While an outage is
+// suspected, the nodes of cached instances are known too, because SRV records name them.
+func (c *Cache) lastKnown(r Request) (last cache.Item[Answer], ok bool) {
+	if last, ok = c.answers.Get(r.Subject); !ok && r.Kind == Node {
+		if o := c.suspected(r.Datacenter); o != nil {
+			last, ok = o.nodes()[r.Subject]
+			last.Age += time.Since(o.start)
+		}
+	}
+	return last, ok && last.Age <= r.MaxStale
+}
+
+// nodesOfInstances returns an answer for the node of each cached instance, with its age at
+// the given time. A token that may see an instance may also see its node.
+func (c *Cache) nodesOfInstances(at time.Time) map[Subject]cache.Item[Answer] {
+	nodes, since := map[Subject]cache.Item[Answer]{}, time.Since(at)
+	for s, item := range c.answers.All() {
+		if s.Kind != Service { // a prepared query may have a token of its own
+			continue
+		}
+		s.Kind = Node
+		for _, i := range item.Value.Instances {
+			s.Name = strings.ToLower(i.Node.Node)
+			if other, ok := nodes[s]; !ok || item.Age-since < other.Age {
+				nodes[s] = cache.Item[Answer]{Value: Answer{Node: i.Node}, Age: item.Age - since}
+			}
+		}
+	}
+	return nodes
+}
+
+// fallBack serves r from an answer that no server has confirmed.
+func (c *Cache) fallBack(r Request, last cache.Item[Answer]) (Answer, error) {
+	a := last.Value
+	if all := a.allInstances(); c.StillThere != nil && len(all) > 0 && r.Datacenter == c.Datacenter && !a.hasFailedOver(r.Datacenter) {
+		matching := slices.DeleteFunc(slices.Clone(all), func(i catalog.Instance) bool { return !r.Filter.Matches(i) })
+		if len(matching) > 0 {
+			if matching = c.StillThere(matching); len(matching) == 0 {
+				return Answer{}, errAllGone
+			}
+			a = a.withInstances(matching)
+		}
+	}
+	c.countFallback(r.Datacenter, last.Age)
+	return a, nil
+}
+
+func (c *Cache) fetchSlowly(r Request) {
+	defer panics.Recover(c.Log, nil)
+	defer c.endRefetch()
+	ctx, cancel := context.WithTimeout(c.ctx, fetchTimeout)
+	defer cancel()
+	r.Rand = c.Rand.NewRand()
+	_, _ = c.fetch(ctx, r) // the client already has its response
+}
+
+// tryRefetch reserves one of the few slots for repeating a read that has failed. If it
+// succeeds, the caller must call endRefetch.
+func (c *Cache) tryRefetch() bool {
+	select {
+	case c.refetches <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+func (c *Cache) endRefetch() { <-c.refetches }
