@@ -63,10 +63,14 @@ func (a *API) collectMetrics(c *call) Metrics {
 	return m
 }
 
-// canReadGauge reports whether the caller may read the service and the node that g names.
+// canReadGauge reports whether the caller may read the service and the node that g names. A
+// service's gauge counts the instances on all nodes, so it requires all of them.
 func (c *call) canReadGauge(g Gauge) bool {
 	service, node := g.Labels["service"], g.Labels["node"]
-	return (service == "" || c.caller.May(acl.Service.Read(service))) && (node == "" || c.caller.May(acl.Node.Read(node)))
+	if service != "" {
+		return c.caller.May(acl.Service.Read(service)) && c.caller.May(acl.Request{Resource: acl.Node, Access: acl.Read, Tree: true})
+	}
+	return node == "" || c.canReadNode(node)
 }
 
 // addRPCMetrics adds Consul's totals of a server's RPCs. Their equivalent is the requests
@@ -163,8 +167,9 @@ func (a *API) agentMetricsStream(c *call) (any, error) {
 // wantsPrometheus reports whether an Accept header comes from a Prometheus
 // server.
 func wantsPrometheus(accept string) bool {
+	accept = strings.ToLower(strings.Join(strings.Fields(accept), "")) // white space may surround a semicolon
 	return strings.Contains(accept, "application/openmetrics-text") ||
-		strings.Contains(accept, "text/plain;version=0.0.4") || strings.Contains(accept, "application/vnd.google.protobuf")
+		strings.Contains(accept, ";version=0.0.4") || strings.Contains(accept, "application/vnd.google.protobuf")
 }
 
 // sortSeries returns list sorted by name and labels, with empty values in place of a nil

@@ -57,7 +57,9 @@ func TestMetricsAreRenamedAndFiltered(t *testing.T) {
 		Datacenter: "dc1", Agent: metricsAgent{w.agent}, Store: w.store, Access: w.guard, MetricsHost: "h",
 		MetricName: metricname.Rules{Prefix: "my-shop", Filters: []string{"-my-shop.http"}, Default: true}.Apply,
 	})
-	token := w.grant("scraper", `agent_prefix "" { policy = "read" } service_prefix "web" { policy = "read" }`)
+	const rules = `agent_prefix "" { policy = "read" } service_prefix "web" { policy = "read" } node_prefix "" { policy = "read" }`
+	token := w.grant("scraper", rules)
+	someNodes := w.grant("team", rules+` node "secret" { policy = "deny" }`)
 	for _, test := range []struct {
 		token, path   string
 		want, wantNot []string
@@ -65,9 +67,10 @@ func TestMetricsAreRenamedAndFiltered(t *testing.T) {
 		{token, "?format=prometheus", []string{
 			"# HELP my_shop_runtime_sys_bytes Bytes of", "\nprocess_cpu_seconds_total 1.5\n",
 			"\nmy_shop_health_service_instances{service=\"web\t\\\"\uFFFD\"} 1\n",
-		}, []string{"secret", "consul", "_http_"}},
-		{token, "", []string{`"my-shop.h.runtime.sys_bytes"`, `"my-shop.rpc.request"`}, []string{"secret", "consul", ".http.", "process_"}},
-		{token, "/stream", []string{`"my-shop.runtime.sys_bytes"`}, []string{"secret", "consul", ".http.", "process_"}},
+		}, []string{`service="secret"`, "consul", "_http_"}},
+		{token, "", []string{`"my-shop.h.runtime.sys_bytes"`, `"my-shop.rpc.request"`}, []string{`"service":"secret"`, "consul", ".http.", "process_"}},
+		{token, "/stream", []string{`"my-shop.runtime.sys_bytes"`}, []string{`"service":"secret"`, "consul", ".http.", "process_"}},
+		{someNodes, "", []string{"sys_bytes"}, []string{"secret", "service.instances"}},
 		{"root", "", []string{`"service":"secret"`, `"node":"secret"`}, nil},
 	} {
 		body := w.send(test.token, "GET agent/metrics"+test.path).Body.String()

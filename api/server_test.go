@@ -213,12 +213,19 @@ consul_api_http_count{method="GET",path="v1.kv._"} 2
 	if got := help.ReplaceAllString(get(a, "/v1/agent/metrics?format=prometheus"), ""); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
-	r := httptest.NewRequest("GET", "/v1/agent/metrics", nil)
-	r.Header.Set("Accept", "application/openmetrics-text;version=1.0.0,application/openmetrics-text;version=0.0.1;q=0.75,text/plain;version=0.0.4;q=0.5,*/*;q=0.1")
-	w := httptest.NewRecorder()
-	a.ServeHTTP(w, r)
-	if got := w.Header().Get("Content-Type"); got != "text/plain; version=0.0.4; charset=utf-8" {
-		t.Errorf("Content-Type for a Prometheus scraper = %s, want the Prometheus text format", got)
+	for accept, want := range map[string]string{
+		"application/openmetrics-text;version=1.0.0,text/plain;version=0.0.4;q=0.5,*/*;q=0.1": "text/plain",
+		"text/plain; version=0.0.4":                 "text/plain",
+		"text/plain; charset=utf-8 ; Version=0.0.4": "text/plain",
+		"application/json, text/plain, */*":         "application/json",
+	} {
+		r := httptest.NewRequest("GET", "/v1/agent/metrics", nil)
+		r.Header.Set("Accept", accept)
+		w := httptest.NewRecorder()
+		a.ServeHTTP(w, r)
+		if got := w.Header().Get("Content-Type"); !strings.HasPrefix(got, want) {
+			t.Errorf("Accept: %s: got %s, want %s", accept, got, want)
+		}
 	}
 }
 
