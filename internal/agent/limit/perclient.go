@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"praetor/internal/lib/early"
 )
 
 // perClientListener limits the open connections from each client address, so that a
@@ -105,6 +107,9 @@ type countedConn struct {
 	once    sync.Once
 	onClose func()
 }
+
+// CloseWrite implements the method of net.TCPConn.
+func (c *countedConn) CloseWrite() error { return early.CloseWrite(c.Conn) }
 
 // Close implements net.Conn.
 func (c *countedConn) Close() error {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"praetor/internal/lib/early"
 )
 
 // HTTPSListener returns a listener that serves TLS on l and offers HTTP/2. Each
@@ -105,6 +107,9 @@ func (c *plainConn) Read(b []byte) (int, error) {
 	}
 	return n, err
 }
+
+// CloseWrite implements the method of net.TCPConn.
+func (c *plainConn) CloseWrite() error { return early.CloseWrite(c.Conn) }
 
 // ErrorLog returns the error log for an http.Server. Anyone can cause handshake
 // failures, so it logs them at most once a minute.

@@ -6,7 +6,9 @@
 package early
 
 import (
+	"errors"
 	"io"
+	"net"
 	"net/http"
 	"strconv"
 	"time"
@@ -56,4 +58,14 @@ func Error(w http.ResponseWriter, text string, status int) {
 	h.Set("Content-Length", strconv.Itoa(len(text)+1))
 	w.WriteHeader(status)
 	_, _ = io.WriteString(w, text+"\n") // an error means that the client has disconnected
+}
+
+// CloseWrite closes the sending side of c, if c supports that. A wrapper of a server's
+// connection must offer this method. Otherwise the responses with which net/http itself
+// rejects a request, such as 431, end in a TCP reset.
+func CloseWrite(c net.Conn) error {
+	if c, ok := c.(interface{ CloseWrite() error }); ok {
+		return c.CloseWrite()
+	}
+	return errors.ErrUnsupported
 }

@@ -10,6 +10,8 @@ import (
 	"net"
 	"net/http"
 	"sync"
+
+	"praetor/internal/lib/early"
 )
 
 // Bodies up to minBody bytes fit in net/http's buffer along with their headers. Beyond
@@ -45,6 +47,9 @@ func (c *conn) Write(b []byte) (int, error) {
 	*c.gathered = append(*c.gathered, b...)
 	return len(b), nil
 }
+
+// CloseWrite implements the method of net.TCPConn.
+func (c *conn) CloseWrite() error { return early.CloseWrite(c.Conn) }
 
 type connKey struct{}
 
