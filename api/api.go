@@ -17,6 +17,7 @@ import (
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/gather"
 	"praetor/internal/lib/inprocess"
+	"praetor/internal/lib/progress"
 	"praetor/kv"
 )
 
@@ -149,7 +150,6 @@ func New(cfg Config) *API {
 // serveAudience serves a request if its route is available to the given kind of caller.
 func (a *API) serveAudience(from audience, w http.ResponseWriter, r *http.Request) {
 	start := a.cfg.Now()
-	setBodyDeadline(w, r)
 	r = a.router.cleanPath(r)
 	route, rest := a.router.find(r.URL.Path)
 	if route == nil || route.audience&from == 0 {
@@ -319,8 +319,8 @@ func (a *API) addMaxStale(r *http.Request) *http.Request {
 }
 
 // Limits that protect against slow or malicious clients. There is no overall timeout,
-// because a blocking query may take 10 minutes. Instead, each request body and each
-// response gets its own deadline when it starts (bodyTimeout, responseTimeout).
+// because a blocking query may take 10 minutes. Instead, request bodies and responses
+// must make progress (package progress).
 const (
 	headerTimeout  = 10 * time.Second
 	idleTimeout    = 2 * time.Minute
@@ -330,14 +330,17 @@ const (
 // NewServer returns an HTTP server for h that limits the time and memory a client can
 // consume. Request contexts derive from ctx. When ctx is canceled, waiting blocking
 // queries fail immediately with 500, so the server's Shutdown does not have to wait for
-// them.
+// them. The server's Handler, ConnContext and ConnState must not be replaced.
 func NewServer(ctx context.Context, h http.Handler) *http.Server {
-	return &http.Server{
+	s := &http.Server{
 		Handler:           h,
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		BaseContext:       func(net.Listener) context.Context { return ctx },
 		ConnContext:       gather.ConnContext,
+		HTTP2:             new(http.HTTP2Config),
 	}
+	progress.Limit(s)
+	return s
 }

@@ -8,11 +8,11 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"time"
 
 	"praetor/internal/acl"
 	"praetor/internal/lib/early"
 	"praetor/internal/lib/gather"
+	"praetor/internal/lib/progress"
 	"praetor/internal/lib/redact"
 	"praetor/internal/lib/wire"
 	"praetor/internal/state"
@@ -65,13 +65,6 @@ type (
 		status int
 		value  any
 	}
-)
-
-// Timeouts for a client to send a request body or receive a response.
-const (
-	bodyTimeout     = 30 * time.Second
-	responseTimeout = 5 * time.Minute
-	streamTimeout   = 30 * time.Second // for each line of a stream
 )
 
 // maxWarnings limits the number of Warning headers in a response.
@@ -133,28 +126,25 @@ func (c *call) writeHeader(status, length int) {
 	if !c.startCompression(length) && length >= 0 {
 		c.w.Header().Set("Content-Length", strconv.Itoa(length))
 	}
-	// Ignore the error: a ResponseWriter without an underlying connection needs no
-	// deadline.
-	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(responseTimeout))
 	c.w.WriteHeader(status)
 }
 
-// write sends all or part of the response body.
-func (c *call) write(body []byte) {
-	// An error means that the client has disconnected.
+// write sends all or part of the response body. An error means that the rest of the
+// response cannot be delivered.
+func (c *call) write(body []byte) (err error) {
 	switch {
 	case c.r.Method == http.MethodHead:
 	case c.gzip != nil:
-		_, _ = c.gzip.Write(body)
+		_, err = c.gzip.Write(body)
 	default:
-		_, _ = gather.Writer{W: c.w, R: c.r}.Write(body)
+		_, err = gather.Writer{W: c.w, R: c.r}.Write(body)
 	}
+	return err
 }
 
 // sendDownload writes a download as the response.
 func (c *call) sendDownload(write download) int {
 	c.w.Header().Set("Content-Type", "application/octet-stream")
-	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(responseTimeout))
 	if c.r.Method == http.MethodHead {
 		return http.StatusOK
 	}
@@ -164,22 +154,18 @@ func (c *call) sendDownload(write download) int {
 	return http.StatusOK
 }
 
-// sendStream writes a stream as the response. The client has streamTimeout to receive
-// each line.
+// sendStream writes a stream as the response.
 func (c *call) sendStream(run stream) int {
 	c.waited = true
-	rc := http.NewResponseController(c.w)
 	c.w.Header().Set("X-Content-Type-Options", "nosniff")
 	if c.r.Method == http.MethodHead {
 		return http.StatusOK
 	}
 	c.w.WriteHeader(http.StatusOK) // sent with the first write
-	run(c.r.Context(), func(line []byte) error {
-		_ = rc.SetWriteDeadline(time.Now().Add(streamTimeout))
-		if _, err := c.w.Write(line); err != nil {
-			return err
-		}
-		return rc.Flush()
+	ctx, out := progress.Stream(c.w, c.r)
+	run(ctx, func(line []byte) error {
+		_, err := out.Write(line)
+		return err
 	})
 	return http.StatusOK
 }
@@ -194,7 +180,8 @@ func writeError(w http.ResponseWriter, r *http.Request, err error) int {
 		w.Header().Set("Allow", m.allow)
 	}
 	msg := err.Error()
-	if errors.Is(err, context.Canceled) { // the agent is stopping (a client that disconnected sees no response)
+	// If anything else has canceled the request, nobody receives the response.
+	if errors.Is(err, context.Canceled) && r.Context().Err() != nil {
 		msg = stoppingMessage
 	}
 	early.Reject(w, r, elideLongWords(redact.Text(msg)), status)
@@ -211,25 +198,10 @@ func (c *call) forward(h http.Handler) {
 	}
 	r := c.r.WithContext(c.r.Context())
 	r.Body = io.NopCloser(c.r.Body) // early.Respond continues to read the body
-	early.Respond(c.w, c.r, func() { h.ServeHTTP(flushingWriter{c.w}, r) })
+	// The HTTP/2 transport waits for its pending read of the request body even after it
+	// has received the response, so flush each write.
+	early.Respond(c.w, c.r, func() { h.ServeHTTP(progress.Flushing{ResponseWriter: c.w}, r) })
 }
-
-// flushingWriter flushes after every write. This is needed because the HTTP/2 transport
-// waits for its pending read of the request body even after it has received the
-// response.
-type flushingWriter struct{ http.ResponseWriter }
-
-// Write implements http.ResponseWriter.
-func (w flushingWriter) Write(b []byte) (int, error) {
-	n, err := w.ResponseWriter.Write(b)
-	if err == nil {
-		err = http.NewResponseController(w.ResponseWriter).Flush()
-	}
-	return n, err
-}
-
-// Unwrap lets http.ResponseController reach the wrapped writer.
-func (w flushingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // body reads the request body and rejects it if it exceeds limit bytes. If the request
 // declares its length, an oversized body is rejected without being read.
@@ -253,21 +225,6 @@ func (c *call) body(limit int64) ([]byte, error) {
 	}
 	c.bodyBytes = b
 	return b, nil
-}
-
-// setBodyDeadline limits the time allowed for reading the request body. The deadline
-// also covers a body that the handler ignores, which net/http drains after the response
-// in order to reuse the connection. net/http clears the deadline once the body has been
-// read completely.
-func setBodyDeadline(w http.ResponseWriter, r *http.Request) {
-	if r.ContentLength == 0 {
-		return
-	}
-	limit := bodyTimeout
-	if r.URL.Path == snapshotPath {
-		limit = archiveUploadTimeout
-	}
-	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(limit))
 }
 
 func bodyTooLarge(limit int64) error {

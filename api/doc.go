@@ -139,8 +139,9 @@
 //	any other body                  1 MiB                    413, body not read
 //	request line and headers        64 KiB, configurable     431
 //	time to send the headers        10 s                     connection closed
-//	time to send the body           30 s                     400
-//	time to receive the response    5 min                    connection closed
+//	time to send the body           30 s per 16 KiB          400
+//	time to receive the response    5 min per 64 KiB         connection closed
+//	time to receive a stream        30 s per 64 KiB          connection closed
 //	blocking query wait             10 min + 1/16 jitter     current result returned
 //	concurrent blocking queries     Config.MaxWaiting        429
 //	filter                          8 KiB, 64 levels         400

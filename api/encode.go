@@ -16,7 +16,7 @@ import (
 // client, the agent therefore holds only the list, which it shares with the store, and
 // not the JSON, which may be a hundred times larger.
 func (c *call) encode(status int, v any) int {
-	c.w.Header().Set("Content-Type", "application/json")
+	c.w.Header()["Content-Type"] = jsonContentType
 	buf := bufferPool.Get().(*[]byte)
 	defer releaseBuffer(buf)
 	c.chunks = chunkWriter{call: c, status: status}
@@ -40,6 +40,9 @@ func (c *call) encode(status int, v any) int {
 	c.write(b)
 	return status
 }
+
+// jsonContentType is shared by all responses, to save an allocation.
+var jsonContentType = []string{"application/json"}
 
 // canDetectEnd reports whether the client can distinguish the end of a response from a
 // broken connection when there is no Content-Length. An HTTP/1.0 client, such as some
@@ -103,7 +106,9 @@ func (w *chunkWriter) flush(b []byte) []byte {
 		w.headerSent = true
 		w.call.writeHeader(w.status, -1)
 	}
-	w.call.write(b)
+	if w.call.write(b) != nil {
+		panic(http.ErrAbortHandler) // encoding the rest would be wasted
+	}
 	return b[:0]
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"praetor/internal/access"
 	"praetor/internal/iopolicy/blocking"
+	"praetor/internal/lib/progress"
 	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 )
@@ -174,7 +175,7 @@ func (a *API) mustWait(c *call, q *blocking.Query) bool {
 
 // await implements the waiting part of a blocking query. It calls poll, and calls it
 // again each time the returned channel is ready, until poll reports done or ?wait
-// expires. It returns an error if the client disconnects.
+// expires or the client stops sending. It returns an error if the request is canceled.
 func (a *API) await(c *call, poll func() (changed <-chan struct{}, done bool)) error {
 	defer a.waiting.Add(-1)
 	if a.waiting.Add(1) > int64(a.cfg.MaxWaiting) {
@@ -190,6 +191,8 @@ func (a *API) await(c *call, poll func() (changed <-chan struct{}, done bool)) e
 			changed, done = poll()
 		case <-timeout.C:
 			return nil
+		case <-progress.Hangup(c.w).Done():
+			return c.r.Context().Err() // nil if the client may still be waiting for a response
 		case <-c.r.Context().Done():
 			return c.r.Context().Err()
 		}

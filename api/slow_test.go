@@ -50,6 +50,9 @@ func TestSlowClientsAreDisconnected(t *testing.T) {
 		{"one body byte per second", "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n", 30 * time.Second, "400 Bad Request", true},
 		{"partial chunk", "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nabc", 30 * time.Second, "400 Bad Request", false},
 		{"partial body on a GET", "GET /v1/status/leader HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\nabc", 30 * time.Second, "400 Bad Request", false},
+		{"large body, one byte per second", "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 100000\r\n\r\n", 30 * time.Second, "400 Bad Request", true},
+		{"ignored large body", "PUT /v1/nothing HTTP/1.1\r\nHost: x\r\nContent-Length: 100000\r\n\r\nabc", 30 * time.Second, "404 Not Found", false},
+		{"rejected endless body", "PUT /v1/nothing HTTP/1.1\r\nHost: x\r\nContent-Length: 9000000\r\n\r\n", 5 * time.Second, "404 Not Found", true},
 		{"idle after one request", "GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\n", 2 * time.Minute, "200 OK", false},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -65,11 +65,9 @@ func (a *API) snapshotSave(c *call) (any, error) {
 	}), nil
 }
 
-// archiveUploadTimeout limits how long a client may take to upload an archive.
 // restoreLoadTimeout limits how long the servers may take to load the state in it.
 // While they are loading, the final write is retried every restoreRetryInterval.
 const (
-	archiveUploadTimeout = 30 * time.Minute
 	restoreLoadTimeout   = 10 * time.Minute
 	restoreRetryInterval = 50 * time.Millisecond
 )
@@ -166,7 +164,7 @@ func (a *API) uploadChunks(c *call, u *upload, saved io.Reader, size uint64) err
 	var writing sync.WaitGroup // at most one write, so that the chunks stay in order
 	var writeErr error
 	for {
-		n, err := io.ReadFull(saved, chunk)
+		n, err := readChunk(saved, chunk)
 		if writing.Wait(); writeErr != nil {
 			return writeErr
 		}
@@ -195,6 +193,22 @@ func (a *API) uploadChunks(c *call, u *upload, saved io.Reader, size uint64) err
 		}
 		return Invalidf("restore: %v", err)
 	}
+}
+
+// maxChunkTime is how long a chunk is filled. The leader aborts a restore that gets no
+// chunk for a minute, in which a slow client would not fill one.
+const maxChunkTime = 10 * time.Second
+
+// readChunk reads until chunk is full, or until it has read for maxChunkTime and has
+// enough for state.CheckStateFor.
+func readChunk(r io.Reader, chunk []byte) (n int, err error) {
+	const minSize = 4 << 10
+	for start := time.Now(); err == nil && n < len(chunk) && (n < minSize || time.Since(start) < maxChunkTime); {
+		var more int
+		more, err = r.Read(chunk[n:])
+		n += more
+	}
+	return n, err
 }
 
 // restore replaces the state with the uploaded one.

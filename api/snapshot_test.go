@@ -5,10 +5,13 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"praetor/api"
 	"praetor/api/apitest"
@@ -68,6 +71,47 @@ func TestSnapshotIsSavedAndRestored(t *testing.T) {
 	if e, _ := store.View().KV.Get("k0", nil); string(e.Value) != large {
 		t.Errorf("k0 has %d bytes, want the restored value", len(e.Value))
 	}
+}
+
+// slowReader returns 1,000 bytes each second.
+type slowReader struct{ io.Reader }
+
+func (r slowReader) Read(p []byte) (int, error) {
+	p = p[:min(len(p), 1000)]
+	time.Sleep(time.Duration(len(p)) * time.Millisecond)
+	return r.Reader.Read(p)
+}
+
+// pauseStore records the longest pause between two writes.
+type pauseStore struct {
+	*apitest.Store
+	last    time.Time
+	longest time.Duration
+}
+
+func (s *pauseStore) Write(ctx context.Context, cmd []byte) (state.Result, error) {
+	if !s.last.IsZero() {
+		s.longest = max(s.longest, time.Since(s.last))
+	}
+	s.last = time.Now()
+	return s.Store.Write(ctx, cmd)
+}
+
+// The leader aborts a restore after a minute without a chunk.
+func TestSlowRestoreKeepsSendingChunks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &pauseStore{Store: apitest.NewStore()}
+		a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: store})
+		value := make([]byte, 500_000)
+		rand.NewChaCha8([32]byte{}).Read(value) // incompressible
+		store.Put("k", string(value))
+		saved, w := httptest.NewRecorder(), httptest.NewRecorder()
+		a.ServeHTTP(saved, httptest.NewRequest("GET", "/v1/snapshot", nil))
+		a.ServeHTTP(w, httptest.NewRequest("PUT", "/v1/snapshot", slowReader{saved.Body}))
+		if w.Code != http.StatusOK || store.longest == 0 || store.longest >= time.Minute {
+			t.Errorf("got %d %s, with a pause of %v between chunks", w.Code, w.Body, store.longest)
+		}
+	})
 }
 
 // slowLoadingStore is a store whose leader is still loading the backup during the first

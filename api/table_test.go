@@ -1,6 +1,7 @@
 package api_test
 
 import (
+	"net/http"
 	"net/http/httptest"
 	"path/filepath"
 	"slices"
@@ -23,34 +24,42 @@ import (
 //	refused PATH            unsupported methods, an invalid ?wait and conflicting modes
 //	                        are all rejected; prints what the route accepts
 //
-// The test fails if a route or method is not covered.
+// The rows run once for each of the transports. The test fails if a route or method is
+// not covered.
 func TestRouteTable(t *testing.T) {
-	coverage := &routeCoverage{t: t, rows: map[string]bool{}}
-	files := 0
-	script.RunDir(t, "testdata/table", "*.txt", func(t *testing.T) func(script.Command) string {
-		files++
-		return coverage.newRunner(t)
-	})
-	if all, _ := filepath.Glob("testdata/table/*.txt"); files < len(all) {
-		return // -run selected only some of the files
-	}
-	for _, row := range coverage.missingRows() {
-		t.Errorf("testdata/table is missing a row for: %s", row)
+	for name, connect := range transports {
+		t.Run(name, func(t *testing.T) {
+			coverage := &routeCoverage{t: t, rows: map[string]bool{}}
+			files := 0
+			script.RunDir(t, "testdata/table", "*.txt", func(t *testing.T) func(script.Command) string {
+				files++
+				return coverage.newRunner(t, connect)
+			})
+			if all, _ := filepath.Glob("testdata/table/*.txt"); files < len(all) {
+				return // -run selected only some of the files
+			}
+			for _, row := range coverage.missingRows() {
+				t.Errorf("testdata/table is missing a row for: %s", row)
+			}
+		})
 	}
 }
 
 // routeCoverage records which cases the files cover. A row is one case: a command,
 // usually a method, and a route.
 type routeCoverage struct {
-	t    *testing.T
-	api  *api.API
-	rows map[string]bool // "good GET /v1/kv/"
+	t     *testing.T
+	api   *api.API
+	front http.Handler    // sends requests to the current file's API
+	rows  map[string]bool // "good GET /v1/kv/"
 }
 
 // newRunner returns the function that runs the commands of one file.
-func (rc *routeCoverage) newRunner(t *testing.T) func(script.Command) string {
+func (rc *routeCoverage) newRunner(t *testing.T, connect connector) func(script.Command) string {
 	w := newWorld()
 	rc.api = w.api
+	// The command "acl" replaces w.api.
+	rc.front = connect(t, http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) { w.api.ServeHTTP(rw, r) }))
 	lastDownload := ""
 	return func(c script.Command) string {
 		method, target := c.Arg(0), requestTarget(c, 1)
@@ -67,7 +76,7 @@ func (rc *routeCoverage) newRunner(t *testing.T) func(script.Command) string {
 			return rc.runRow(t, w, c, method, target, route, &lastDownload)
 		case "refused":
 			rc.rows["refused "+c.Arg(0)] = true
-			return checkRejections(t, w.api, c.Arg(0))
+			return checkRejections(t, w.api, rc.front, c.Arg(0))
 		}
 		return w.run(c)
 	}
@@ -80,7 +89,7 @@ func (rc *routeCoverage) runRow(t *testing.T, w *world, c script.Command, method
 		rec := httptest.NewRecorder()
 		r := httptest.NewRequest(method, target, strings.NewReader(c.Input))
 		r.Header.Set("X-Consul-Token", w.secret)
-		w.api.ServeHTTP(rec, r)
+		rc.front.ServeHTTP(rec, r)
 		return rec, render(rec)
 	}
 	rec, output := send(target)
@@ -139,14 +148,14 @@ func addedLines(a, b string) string {
 
 // checkRejections verifies that a route rejects unsupported methods and invalid
 // parameters. It returns a description of what the route accepts.
-func checkRejections(t *testing.T, a *api.API, path string) string {
+func checkRejections(t *testing.T, a *api.API, front http.Handler, path string) string {
 	route, ok := a.RouteOf(path)
 	if !ok {
 		t.Fatalf("no route for %s", path)
 	}
 	send := func(method, target string, status int) *httptest.ResponseRecorder {
 		w := httptest.NewRecorder()
-		a.ServeHTTP(w, httptest.NewRequest(method, target, nil))
+		front.ServeHTTP(w, httptest.NewRequest(method, target, nil))
 		if w.Code != status || status != 200 && w.Body.Len() == 0 {
 			t.Errorf("%s %s: %d %q, want %d and a reason", method, target, w.Code, w.Body, status)
 		}

@@ -3,7 +3,6 @@ package ui
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"hash/maphash"
 	"net/http"
 	"net/url"
@@ -14,6 +13,7 @@ import (
 
 	"praetor/internal/lib/inprocess"
 	"praetor/internal/lib/panics"
+	"praetor/internal/lib/progress"
 	"praetor/internal/lib/slowlock"
 )
 
@@ -57,14 +57,12 @@ type update struct {
 type stream struct {
 	mu  slowlock.Mutex // held while a write waits for the browser
 	enc *json.Encoder
-	out *http.ResponseController
 }
 
 func (s *stream) send(line any) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_ = s.out.SetWriteDeadline(time.Now().Add(time.Minute)) // best effort: not every writer supports deadlines
-	return errors.Join(s.enc.Encode(line), s.out.Flush())
+	return s.enc.Encode(line)
 }
 
 // serveLive streams query results until the browser disconnects.
@@ -80,12 +78,13 @@ func (p *pageHandler) serveLive(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	ctx, cancel := context.WithCancel(r.Context())
+	ctx, out := progress.Stream(w, r)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Accel-Buffering", "no") // stops nginx from buffering
-	s := &stream{enc: json.NewEncoder(w), out: http.NewResponseController(w)}
+	s := &stream{enc: json.NewEncoder(out)}
 	s.enc.SetEscapeHTML(false)
 	if s.send(map[string]string{"version": p.version}) != nil {
 		return

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"io"
 	"net/http"
+	"sync/atomic"
 
 	"praetor/internal/agent/transport/mux"
-	"praetor/internal/lib/slowlock"
 )
 
 // bufferBody reads the body of a short request into memory, so that it can be resent on
@@ -17,7 +17,7 @@ func bufferBody(req *http.Request) (*http.Request, error) {
 	}
 	b := make([]byte, req.ContentLength)
 	if _, err := io.ReadFull(req.Body, b); err != nil {
-		return nil, bodyReadError{err}
+		return req, bodyReadError{err}
 	}
 	req = req.WithContext(req.Context())
 	req.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(b)), nil }
@@ -36,10 +36,7 @@ func attemptBody(req *http.Request) io.ReadCloser {
 			return b
 		}
 	}
-	if req.Body == nil || req.Body == http.NoBody {
-		return req.Body
-	}
-	return &reusableBody{Reader: req.Body}
+	return req.Body
 }
 
 // reusableBody is a request body that survives a failed attempt. http.Transport closes
@@ -47,8 +44,7 @@ func attemptBody(req *http.Request) io.ReadCloser {
 // received the request eventually closes the underlying body.
 type reusableBody struct {
 	io.Reader
-	mu      slowlock.Mutex // held during a read
-	readErr *bodyReadError
+	progressed atomic.Bool // set by each read
 }
 
 // Close implements io.Closer.
@@ -56,35 +52,12 @@ func (*reusableBody) Close() error { return nil }
 
 // Read implements io.Reader.
 func (b *reusableBody) Read(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
 	n, err := b.Reader.Read(p)
+	b.progressed.Store(true)
 	if err != nil && err != io.EOF {
-		b.readErr = &bodyReadError{err}
 		err = bodyReadError{err}
 	}
 	return n, err
-}
-
-// bodyError returns the error from reading the request body if that caused the request
-// to fail, and err otherwise. HTTP/2 itself reports only that the stream has ended.
-// clientGone means that the client's connection is broken. In that case, the request's
-// context is canceled shortly before the read fails, so bodyError waits for the read.
-func bodyError(body io.ReadCloser, clientGone bool, err error) error {
-	b, ok := body.(*reusableBody)
-	switch {
-	case !ok:
-		return err
-	case clientGone:
-		b.mu.Lock()
-	case !b.mu.TryLock(): // the body is still being read
-		return err
-	}
-	defer b.mu.Unlock()
-	if b.readErr != nil {
-		return *b.readErr
-	}
-	return err
 }
 
 // bodyReadError means that a request's body could not be read. The fault lies with the

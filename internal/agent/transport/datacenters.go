@@ -104,7 +104,7 @@ func (d *Datacenters) Forward(datacenter string) (_ http.Handler, err error) {
 	if err != nil && !errors.Is(err, wan.ErrOwnerUnknown) {
 		return nil, err
 	}
-	return d.proxy(datacenterTransport{d, datacenter}), nil
+	return proxy(datacenterTransport{d, datacenter}), nil
 }
 
 // datacenterTransport sends requests to one datacenter.
@@ -179,7 +179,12 @@ func (d *Datacenters) Ping(ctx context.Context, server netip.AddrPort, id agentt
 	if err != nil {
 		return err
 	}
-	resp, err := d.attempt(ctx, req, id, server, false)
+	var out outgoing
+	d.prepare(ctx, &out, req, id, server)
+	resp, err := d.transport.RoundTrip(&out.Request)
+	if err == nil {
+		err = checkAccepted(&out.Request, resp)
+	}
 	if err != nil {
 		return dialCause(err)
 	}

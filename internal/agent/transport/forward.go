@@ -18,7 +18,8 @@ import (
 // forwarder drives one forward.Request.
 type forwarder struct {
 	*sender
-	pool *forward.Pool
+	pool   *forward.Pool
+	upload *reusableBody // nil unless the body can be read only once
 
 	// Guarded by sender.mu.
 	identity *agenttags.Identity // required cluster; zero means any; may change while the request waits
@@ -59,6 +60,11 @@ func (s *sender) forward(req *http.Request, pool *forward.Pool, identity *agentt
 	o.Read, o.Stream, o.Wait = isRead(req), isStream(req), blockingWait(req)
 	start := s.now()
 	f := &forwarder{sender: s, pool: pool, identity: identity, request: pool.NewRequest(start, o)}
+	if o.Stream {
+		f.upload = &reusableBody{Reader: req.Body}
+		req = req.WithContext(req.Context())
+		req.Body = f.upload
+	}
 	var tried []attemptError
 	e := f.step(forward.Tick)
 	for e.Fail == 0 {
@@ -137,22 +143,18 @@ func (f *forwarder) try(req *http.Request, e forward.Effects) (*http.Response, e
 	ctx, cancel := context.WithCancel(req.Context())
 	a := &watchedAttempt{cancel: cancel, uploading: isStream(req) && req.ProtoMajor == 2}
 	f.mu.Lock()
-	start, identity := f.now(), *f.identity
-	a.timer = time.AfterFunc(e.Wake-start, func() {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		if a.ended {
-			return
-		}
-		if e := f.stepLocked(forward.Tick); e.Abandon {
-			a.abandoned = fmt.Errorf("no response within %v", (f.now() - start).Round(time.Millisecond))
-			cancel()
-		} else {
-			a.timer.Reset(e.Wake - f.now())
-		}
-	})
+	identity := *f.identity
+	a.start = f.now()
+	a.timer = time.AfterFunc(e.Wake-a.start, func() { f.tick(a) })
 	f.mu.Unlock()
-	resp, err := f.attempt(ctx, req, identity, e.Send, e.MayReject)
+	f.prepare(ctx, &a.request, req, identity, e.Send)
+	if e.MayReject {
+		a.request.Header[header.NoHold] = headerTrue
+	}
+	resp, err := f.transport.RoundTrip(&a.request.Request)
+	if err == nil {
+		err = checkAccepted(&a.request.Request, resp)
+	}
 	f.mu.Lock()
 	a.ended = true
 	a.timer.Stop()
@@ -173,14 +175,34 @@ func (f *forwarder) try(req *http.Request, e forward.Effects) (*http.Response, e
 	return nil, err
 }
 
+// tick advances the request while an attempt is waiting, and may abandon the attempt.
+func (f *forwarder) tick(a *watchedAttempt) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if a.ended {
+		return
+	}
+	if f.upload != nil && f.upload.progressed.Swap(false) {
+		f.request.RestartTimeout(f.now())
+	}
+	if e := f.stepLocked(forward.Tick); e.Abandon {
+		a.abandoned = fmt.Errorf("no response within %v", (f.now() - a.start).Round(time.Millisecond))
+		a.cancel()
+	} else {
+		a.timer.Reset(e.Wake - f.now())
+	}
+}
+
 // watchedAttempt holds the state of one attempt. It also wraps the response body, so
 // that closing the body cancels the attempt's context.
 type watchedAttempt struct {
 	io.ReadCloser
+	request   outgoing
 	cancel    context.CancelFunc
 	uploading bool // the request body is streaming from an HTTP/2 client
 
 	// Guarded by sender.mu.
+	start     time.Duration
 	timer     *time.Timer
 	abandoned error
 	ended     bool // a late timer must do nothing

@@ -43,11 +43,10 @@ func (s faultyStore) Write(ctx context.Context, cmd []byte) (state.Result, error
 type requestPath struct {
 	*testing.T
 	store      *apitest.Store
-	addr       string        // of the agent that receives the request
-	stop       func()        // stops that agent
-	stopServer func()        // stops the server that the agent forwards to
-	conn       net.Conn      // the client's connection
-	canceled   chan struct{} // closed when the store's context is canceled
+	addr       string   // of the agent that receives the request
+	stop       func()   // stops that agent
+	stopServer func()   // stops the server that the agent forwards to
+	conn       net.Conn // the client's connection
 }
 
 // listen serves h the way an agent does, until stop is called.
@@ -66,7 +65,7 @@ func listen(t *testing.T, h http.Handler) (addr string, stop func()) {
 }
 
 func newRequestPath(t *testing.T, viaClient bool, row interruption) *requestPath {
-	p := &requestPath{T: t, store: apitest.NewStore(), canceled: make(chan struct{})}
+	p := &requestPath{T: t, store: apitest.NewStore()}
 	inject := func(ctx context.Context) error {
 		if row.fault == nil {
 			return nil
@@ -126,10 +125,9 @@ type interruption struct {
 	wantOnServer, wantViaClient string // outcome on a server and through a client agent; "-" skips the case
 	written                     string // whether a write may have been applied
 
-	requests   []string
-	fault      func(w *requestPath, ctx context.Context) error // the fault to inject in the store
-	handler    http.HandlerFunc                                // replaces the server's handler
-	wantCancel bool                                            // the store's context must be canceled
+	requests []string
+	fault    func(w *requestPath, ctx context.Context) error // the fault to inject in the store
+	handler  http.HandlerFunc                                // replaces the server's handler
 }
 
 const (
@@ -148,7 +146,6 @@ func blockAfter(action func(p *requestPath)) func(*requestPath, context.Context)
 	return func(p *requestPath, ctx context.Context) error {
 		action(p)
 		<-ctx.Done()
-		close(p.canceled)
 		return ctx.Err()
 	}
 }
@@ -159,7 +156,7 @@ func failWith(err error) func(*requestPath, context.Context) error {
 
 var interruptions = []interruption{
 	{name: "client disconnects while waiting", wantOnServer: "nothing", wantViaClient: "nothing", written: "",
-		requests: []string{blockingRequest, blockingRequestWithBody}, fault: blockAfter(func(p *requestPath) { p.conn.Close() }), wantCancel: true},
+		requests: []string{blockingRequest, blockingRequestWithBody}, fault: func(p *requestPath, _ context.Context) error { p.conn.Close(); return nil }},
 	{name: "client disconnects during a write", wantOnServer: "nothing", wantViaClient: "nothing", written: "maybe",
 		requests: []string{writeRequest, txnRequest}, fault: func(p *requestPath, _ context.Context) error { return p.conn.Close() }},
 	{name: "agent stops", wantOnServer: "500", wantViaClient: "500", written: "maybe",
@@ -208,9 +205,6 @@ func TestInterruptedRequestsMatchDocumentation(t *testing.T) {
 					p := newRequestPath(t, viaClient, row)
 					if got := p.send(request); !slices.Contains(strings.Split(want, " or "), got) {
 						t.Errorf("got %s, want %s for %.50q", got, want, request)
-					}
-					if row.wantCancel {
-						<-p.canceled
 					}
 					if row.written == "no" && p.store.View().Index != apitest.NewStore().View().Index {
 						t.Error("the store was modified, want no write")

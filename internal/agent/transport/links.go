@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"praetor/internal/lib/progress"
 	"praetor/internal/lib/wire"
 	"praetor/internal/server"
 	"praetor/raft"
@@ -35,7 +36,6 @@ const (
 	linkQueueLength         = 4096
 	dialTimeout             = 2 * time.Second        // when an agent connects to a server
 	linkDialTimeout         = 500 * time.Millisecond // between servers; short, to detect a healed partition quickly
-	sendTimeout             = 10 * time.Second
 	redialAfter             = 50 * time.Millisecond
 	linkIdleTimeout         = 10 * time.Minute // a link closes after being idle this long
 	maxRetransmits          = 4                // reconnect after this many unacknowledged retransmissions
@@ -136,7 +136,7 @@ func (l *link) connectAndSend(first server.PeerMessage) (next *server.PeerMessag
 	}()
 	closed := watchClose(conn)
 	go closeIfUnacknowledged(raw, closed)
-	w := bufio.NewWriterSize(conn, 64<<10)
+	w := bufio.NewWriterSize(progress.NewWriter(conn), 64<<10)
 	w.Write(wire.AppendFrame(nil, []byte(l.links.self)))
 	idle := time.NewTimer(linkIdleTimeout)
 	defer idle.Stop()
@@ -145,7 +145,6 @@ func (l *link) connectAndSend(first server.PeerMessage) (next *server.PeerMessag
 			l.drop(m) // the server has a new address; reconnect for the next message
 			return nil
 		}
-		conn.SetWriteDeadline(time.Now().Add(sendTimeout))
 		if l.write(w, m) != nil {
 			return nil
 		}
@@ -166,7 +165,7 @@ func (l *link) connectAndSend(first server.PeerMessage) (next *server.PeerMessag
 }
 
 // write sends m together with the messages that are already queued. It stops after about
-// 1 MiB, so that the caller renews the write deadline under sustained load.
+// 1 MiB, so that the caller notices new credentials under sustained load.
 func (l *link) write(w *bufio.Writer, m server.PeerMessage) error {
 	for written := 0; ; {
 		// Reserve four bytes for the frame's length prefix.

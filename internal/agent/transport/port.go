@@ -16,6 +16,7 @@ import (
 	"praetor/internal/agent/transport/mux"
 	"praetor/internal/agent/trust"
 	"praetor/internal/header"
+	"praetor/internal/lib/progress"
 	"praetor/internal/lib/wire"
 	"praetor/internal/server"
 	"praetor/internal/wan"
@@ -56,6 +57,7 @@ type Port struct {
 	gate       Gate
 	receive    func(ctx context.Context, from raft.NodeID, b server.PeerBody) error
 	bindings   func(wan.Message) wan.Message // nil without a WAN pool
+	handler    http.Handler
 	httpServer *http.Server
 	log        *slog.Logger
 
@@ -73,13 +75,15 @@ type Port struct {
 func NewPort(l net.Listener, conns int, h http.Handler, receive func(context.Context, raft.NodeID, server.PeerBody) error, log *slog.Logger) *Port {
 	var protocols http.Protocols
 	protocols.SetUnencryptedHTTP2(true)
+	h = markForeign(h)
+	s := &http.Server{
+		Handler: h, ConnContext: withCaller, Protocols: &protocols, ReadHeaderTimeout: helloTimeout,
+		HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: maxForwardStreams, MaxReadFrameSize: maxFrameSize},
+		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+	}
+	progress.Limit(s)
 	return &Port{
-		listener: l, gate: openGate{}, receive: receive, log: log,
-		httpServer: &http.Server{
-			Handler: markForeign(h), ConnContext: withCaller, Protocols: &protocols, ReadHeaderTimeout: helloTimeout,
-			HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: maxForwardStreams},
-			ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
-		},
+		listener: l, gate: openGate{}, receive: receive, log: log, handler: h, httpServer: s,
 		forwarded:  newHandoffListener(l.Addr()),
 		slots:      make(chan struct{}, conns),
 		agentSlots: make(chan struct{}, conns-min(ReservedConns, conns/4)),
@@ -177,8 +181,7 @@ func (p *Port) serve(ctx context.Context, raw net.Conn) {
 	case kind == portBindings && p.bindings != nil:
 		err = p.serveBindings(c, r)
 	case kind == portMux:
-		c.SetReadDeadline(time.Time{})
-		err = mux.Serve(context.WithValue(ctx, foreignKey{}, caller.Foreign), c, r, p.httpServer.Handler, p.log)
+		err = mux.Serve(context.WithValue(ctx, foreignKey{}, caller.Foreign), c, p.handler, p.log)
 	case kind == portHTTP:
 		c.SetReadDeadline(time.Time{})
 		p.forwarded.handOff(&handoffConn{Conn: c, r: r, onClose: untrack, foreign: caller.Foreign})

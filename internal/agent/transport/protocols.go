@@ -3,9 +3,11 @@ package transport
 import (
 	"context"
 	"errors"
+	"hash/maphash"
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -41,6 +43,11 @@ type connections struct {
 
 	mu      sync.Mutex
 	current *protocols
+
+	// large holds the hashes of targets whose last response was too large for a frame,
+	// so that a server does not compute each such response twice. A hash replaces any
+	// other in its slot.
+	large [256]atomic.Uint64
 }
 
 // Blocking queries can keep an old HTTP/2 connection busy for up to maxDrainTime. The
@@ -56,7 +63,9 @@ func newConnections(ctx context.Context, d Dialer) *connections {
 
 // RoundTrip implements http.RoundTripper.
 func (c *connections) RoundTrip(req *http.Request) (*http.Response, error) {
-	short := isShort(req)
+	target := maphash.Comparable(targetSeed, [2]string{req.URL.Path, req.URL.RawQuery})
+	slot := &c.large[target%uint64(len(c.large))]
+	short := isShort(req) && !(isRead(req) && slot.Load() == target)
 	c.mu.Lock()
 	if creds := c.dialer.credentials(); c.current == nil || c.current.credentials != creds {
 		if c.current != nil {
@@ -71,10 +80,22 @@ func (c *connections) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	c.mu.Unlock()
 	if short {
-		return p.sendFrames(req)
+		resp, err := p.frames.RoundTrip(req)
+		if err != mux.ErrTooLong || !isRead(req) {
+			return resp, err
+		}
+		slot.Store(target)
+		req = req.WithContext(req.Context())
+		req.Body = attemptBody(req)
 	}
-	return p.sendHTTP2(req)
+	resp, err := p.sendHTTP2(req)
+	if err == nil && resp.ContentLength >= 0 && resp.ContentLength < mux.MaxRead/2 {
+		slot.CompareAndSwap(target, 0)
+	}
+	return resp, err
 }
+
+var targetSeed = maphash.MakeSeed()
 
 // drain closes the connections once their requests have finished.
 func (p *protocols) drain(ctx context.Context) {
@@ -92,10 +113,51 @@ func (p *protocols) drain(ctx context.Context) {
 
 // Limits of an HTTP/2 connection.
 const (
-	pingAfter   = 5 * time.Second // send a PING after this much idle time
-	pingTimeout = 5 * time.Second // the connection is broken if the PING gets no reply in this time
-	maxUnread   = 1 << 20         // response bytes buffered until the client reads them
+	pingAfter    = 5 * time.Second // send a PING after this much idle time
+	pingTimeout  = time.Hour       // in effect none; see liveConn
+	maxUnread    = 1 << 20         // response bytes buffered until the client reads them
+	maxFrameSize = 32 << 10        // requests take turns on the connection, one frame each
 )
+
+// A liveConn is an HTTP/2 connection that fails when the server falls silent. net/http
+// would wait for the reply to a PING, but on a slow link that reply queues behind data.
+// Any byte proves as much.
+type liveConn struct {
+	net.Conn
+	opened time.Time
+	sentBy atomic.Int64 // time after opened by which a slow link has carried all that was written
+}
+
+// A liveConn assumes that a link takes at most timePerByte for each byte (160 kbit/s),
+// and that at most maxBacklog of data is queued.
+const (
+	timePerByte = 50 * time.Microsecond
+	maxBacklog  = time.Minute
+)
+
+// Read implements net.Conn. It fails after two periods of silence, the second of which
+// follows a PING. It waits longer while the PING may be queued behind an upload.
+func (c *liveConn) Read(p []byte) (n int, err error) {
+	for silent := 0; silent < 2; silent++ {
+		_ = c.SetReadDeadline(time.Now().Add(pingAfter + c.backlog())) // if this fails, so does the read
+		if n, err = c.Conn.Read(p); !errors.Is(err, os.ErrDeadlineExceeded) {
+			break
+		}
+	}
+	return n, err
+}
+
+// Write implements net.Conn.
+func (c *liveConn) Write(p []byte) (int, error) {
+	backlog := min(c.backlog()+time.Duration(len(p))*timePerByte, maxBacklog)
+	c.sentBy.Store(int64(time.Since(c.opened) + backlog))
+	return c.Conn.Write(p)
+}
+
+// backlog returns how much longer a slow link may need for the data written so far.
+func (c *liveConn) backlog() time.Duration {
+	return max(0, time.Duration(c.sentBy.Load())-time.Since(c.opened))
+}
 
 // newProtocols returns transports for reaching any server. The mux connections are
 // closed when ctx is done.
@@ -109,19 +171,19 @@ func newProtocols(ctx context.Context, d Dialer, c trust.Credentials) *protocols
 		http2: &http.Transport{
 			Protocols:          &http2,
 			DisableCompression: true, // only the original client may request it
-			HTTP2:              &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout, MaxReceiveBufferPerStream: maxUnread},
-			DialContext:        func(ctx context.Context, _, addr string) (net.Conn, error) { return d.forProtocol(portHTTP)(ctx, addr) },
+			HTTP2: &http.HTTP2Config{
+				SendPingTimeout: pingAfter, PingTimeout: pingTimeout,
+				MaxReceiveBufferPerStream: maxUnread, MaxReadFrameSize: maxFrameSize,
+			},
+			DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+				c, err := d.forProtocol(portHTTP)(ctx, addr)
+				if err != nil {
+					return nil, err
+				}
+				return &liveConn{Conn: c, opened: time.Now()}, nil
+			},
 		},
 	}
-}
-
-// sendFrames sends a short request over the mux connection.
-func (p *protocols) sendFrames(req *http.Request) (*http.Response, error) {
-	resp, err := p.frames.RoundTrip(req)
-	if errors.Is(err, mux.ErrTooLong) && isRead(req) {
-		return p.http2.RoundTrip(req)
-	}
-	return resp, err
 }
 
 // sendHTTP2 sends a request over HTTP/2. If the request is canceled before it has a

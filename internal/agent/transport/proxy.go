@@ -1,60 +1,69 @@
 package transport
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
-	"net/http/httputil"
 	"strings"
 	"sync"
 
-	"praetor/internal/agent/transport/mux"
 	"praetor/internal/header"
 	"praetor/internal/lib/early"
 	"praetor/internal/lib/gather"
+	"praetor/internal/lib/progress"
 	"praetor/internal/state"
 )
 
 // proxy returns a handler that forwards user requests through t and streams the
-// responses back. Only an upload, whose body and response may be in flight at the same
-// time, needs httputil.ReverseProxy. For a short read, that would cost a sixth of a
-// client agent's CPU time.
-func (s *sender) proxy(t http.RoundTripper) http.Handler {
-	uploads := &httputil.ReverseProxy{
-		Transport: t,
-		Rewrite: func(p *httputil.ProxyRequest) {
-			p.Out.URL.Scheme, p.Out.URL.Host = "http", "server"
-			p.Out.URL.RawQuery = p.In.URL.RawQuery // unchanged, so that the server can reject an invalid query
-		},
-		ErrorHandler: writeProxyError,
-		ErrorLog:     slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
-	}
+// responses back. For a short read, httputil.ReverseProxy would cost a sixth of a client
+// agent's CPU time.
+func proxy(t http.RoundTripper) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.ContentLength < 0 || r.ContentLength > mux.MaxBody {
-			uploads.ServeHTTP(w, r)
-			return
-		}
 		if r.ContentLength == 0 && r.Body != http.NoBody { // an HTTP/2 request always has a Body
 			r = r.WithContext(r.Context())
 			r.Body = http.NoBody
 		}
-		resp, err := t.RoundTrip(r)
-		if err != nil {
-			writeProxyError(w, r, err)
-			return
+		r, err := bufferBody(r)
+		if err == nil && isRead(r) && isBlockingQuery(r) && !isStream(r) {
+			if relayBlocking(t, w, r) {
+				return
+			}
+			r = withWaitReduced(r, maxWait) // requests the current result
 		}
-		defer resp.Body.Close()
-		// The client must not mistake a partial response for a complete one.
-		if err := writeResponse(w, r, resp); err != nil {
-			panic(http.ErrAbortHandler)
+		var resp *http.Response
+		if err == nil {
+			resp, err = t.RoundTrip(r)
 		}
+		relay(w, r, resp, err)
 	})
 }
 
-// writeResponse passes on a server's response.
-func writeResponse(w http.ResponseWriter, r *http.Request, resp *http.Response) error {
+// relayBlocking forwards a blocking query. If the client stops sending before the
+// response starts, it cancels the query, writes nothing and returns false.
+func relayBlocking(t http.RoundTripper, w http.ResponseWriter, r *http.Request) bool {
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	stop := context.AfterFunc(progress.Hangup(w), cancel)
+	resp, err := t.RoundTrip(r.WithContext(ctx))
+	if stop() || r.Context().Err() != nil {
+		relay(w, r, resp, err)
+		return true
+	}
+	if err == nil {
+		resp.Body.Close()
+	}
+	return false
+}
+
+// relay passes on a server's response, or reports why there is none.
+func relay(w http.ResponseWriter, r *http.Request, resp *http.Response, err error) {
+	if err != nil {
+		writeProxyError(w, r, err)
+		return
+	}
+	defer resp.Body.Close()
 	delete(resp.Header, "Connection") // the only hop-by-hop header that servers set
 	h := w.Header()
 	for name, values := range resp.Header {
@@ -66,8 +75,9 @@ func writeResponse(w http.ResponseWriter, r *http.Request, resp *http.Response) 
 	w.WriteHeader(resp.StatusCode)
 	buf := copyBuffers.Get().(*[copySize]byte)
 	defer copyBuffers.Put(buf)
-	_, err := io.CopyBuffer(gather.Writer{W: w, R: r}, resp.Body, buf[:])
-	return err
+	if _, err := io.CopyBuffer(gather.Writer{W: w, R: r}, resp.Body, buf[:]); err != nil {
+		panic(http.ErrAbortHandler) // the client must not mistake a partial response for a complete one
+	}
 }
 
 const copySize = 32 << 10
@@ -75,14 +85,14 @@ const copySize = 32 << 10
 var copyBuffers = sync.Pool{New: func() any { return new([copySize]byte) }}
 
 // forwardedHeader returns a copy of the headers of r that the next hop should see. It
-// omits hop-by-hop headers (RFC 9110, section 7.6.1) and a client's claims about its
-// address.
+// omits hop-by-hop headers (RFC 9110, section 7.6.1), Expect, which this agent answers,
+// and a client's claims about its address.
 func forwardedHeader(r *http.Request) http.Header {
 	h := make(http.Header, len(r.Header))
 	for name, values := range r.Header {
 		switch name {
 		case "Connection", "Keep-Alive", "Proxy-Authenticate", "Proxy-Authorization", "Proxy-Connection",
-			"Te", "Trailer", "Transfer-Encoding", "Upgrade",
+			"Expect", "Te", "Trailer", "Transfer-Encoding", "Upgrade",
 			"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto":
 		case header.Cluster, header.Epoch, header.NoHold, header.NeedsACL: // each hop sets its own
 		default:
@@ -117,7 +127,7 @@ func writeProxyError(w http.ResponseWriter, req *http.Request, err error) {
 	switch {
 	case errors.Is(err, state.ErrBusy):
 		status = http.StatusTooManyRequests
-	case req.Context().Err() != nil:
+	case req.Context().Err() == context.Canceled:
 		err = fmt.Errorf("The agent is stopping, try another agent: %w", err)
 	}
 	early.Error(w, err.Error(), status)

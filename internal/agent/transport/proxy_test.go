@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"praetor/api"
 	"praetor/internal/agent/transport/mux"
 	"praetor/internal/agenttags"
 	"praetor/internal/header"
@@ -31,7 +32,7 @@ func startProxy(t *testing.T, ctx context.Context, h http.HandlerFunc) *httptest
 	addr := netip.MustParseAddrPort(backend.Listener.Addr().String())
 	r.update([]swim.Member{{State: swim.Alive, Addr: netip.AddrPortFrom(addr.Addr(), 1), Tags: agenttags.ServerTags("dc1", "1", int(addr.Port()))}}, "client")
 	front := httptest.NewUnstartedServer(r.Proxy())
-	front.Config.BaseContext = func(net.Listener) context.Context { return ctx }
+	front.Config = api.NewServer(ctx, r.Proxy())
 	front.Start()
 	t.Cleanup(front.Close)
 	return front

@@ -32,35 +32,40 @@ func newSender(ctx context.Context, d Dialer, log *slog.Logger) *sender {
 
 func (s *sender) now() time.Duration { return time.Since(s.start) }
 
-// attempt sends req to one server, and gives up when ctx is done. identity is the
-// cluster that the server must belong to; zero means any. If mayReject is set, a server
-// without a leader rejects the request instead of waiting for one.
-func (s *sender) attempt(ctx context.Context, req *http.Request, identity agenttags.Identity, server netip.AddrPort, mayReject bool) (*http.Response, error) {
-	attempt := req.WithContext(ctx) // a shallow copy is cheaper than Clone
-	attempt.URL = &url.URL{Scheme: "http", Host: server.String(), Path: req.URL.Path, RawPath: req.URL.RawPath, RawQuery: req.URL.RawQuery}
-	attempt.Header = forwardedHeader(req)
-	attempt.Body = attemptBody(req)
-	attempt.Close = false // other requests share the connection
-	setCluster(attempt.Header, identity)
+// An outgoing is the request for one attempt. It shares an allocation with its URL.
+type outgoing struct {
+	http.Request
+	url url.URL
+}
+
+// prepare makes out a copy of req for one server, with the context ctx. identity is the
+// cluster that the server must belong to; zero means any.
+func (s *sender) prepare(ctx context.Context, out *outgoing, req *http.Request, identity agenttags.Identity, server netip.AddrPort) {
+	out.Request = *req.WithContext(ctx) // a shallow copy is cheaper than Clone
+	// The query is unchanged, so that the server can reject an invalid one.
+	out.url = url.URL{Scheme: "http", Host: server.String(), Path: req.URL.Path, RawPath: req.URL.RawPath, RawQuery: req.URL.RawQuery}
+	out.URL, out.Header, out.Body = &out.url, forwardedHeader(req), attemptBody(req)
+	out.Close = false // other requests share the connection
+	setCluster(out.Header, identity)
 	if s.needsACL {
-		attempt.Header[header.NeedsACL] = headerTrue
+		out.Header[header.NeedsACL] = headerTrue
 	}
-	if mayReject {
-		attempt.Header[header.NoHold] = headerTrue
-	}
-	resp, err := s.transport.RoundTrip(attempt)
-	if err == nil && mayReject && isRejection(resp) {
-		resp.Body.Close()
-		return nil, errLeaderless
-	}
-	if err == nil && resp.StatusCode == http.StatusMisdirectedRequest && resp.Header.Get(header.Cluster) != "" {
-		resp.Body.Close()
+}
+
+// checkAccepted returns an error, and closes the response, if the server did not serve
+// req because it belongs to another cluster, or because it has no leader and was allowed
+// to reject req for that.
+func checkAccepted(req *http.Request, resp *http.Response) (err error) {
+	switch {
+	case req.Header[header.NoHold] != nil && isRejection(resp):
+		err = errLeaderless
+	case resp.StatusCode == http.StatusMisdirectedRequest && resp.Header.Get(header.Cluster) != "":
 		err = misdirectedError(req, resp)
+	default:
+		return nil
 	}
-	if err != nil {
-		return nil, bodyError(attempt.Body, req.Context().Err() != nil && s.ctx.Err() == nil, err)
-	}
-	return resp, nil
+	resp.Body.Close()
+	return err
 }
 
 // dialError wraps err to indicate that the request was definitely not sent.

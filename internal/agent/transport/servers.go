@@ -150,7 +150,7 @@ func (s *Servers) RoundTrip(req *http.Request) (resp *http.Response, err error) 
 
 // Proxy returns a handler that forwards user requests to a server and streams the
 // responses back.
-func (s *Servers) Proxy() http.Handler { return s.proxy(s) }
+func (s *Servers) Proxy() http.Handler { return proxy(s) }
 
 // Requests returns the number of requests sent to servers, and how many of them got no
 // response.

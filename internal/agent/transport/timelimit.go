@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// Timeouts for a request to another datacenter, measured until the response starts.
-// They cover all attempts, the time on the network, and the time that the remote server
-// waits for its leader.
+// Timeouts for a request to another datacenter, measured from the last progress in
+// sending its body until the response starts. They cover all attempts, the time on the
+// network, and the time that the remote server waits for its leader.
 const (
 	responseTimeout = 30 * time.Second
-	restoreTimeout  = 40 * time.Minute // for a snapshot restore, which includes the upload
+	restoreTimeout  = 15 * time.Minute // for a snapshot restore, which includes loading the state
 	maxWait         = 10 * time.Minute // for a blocking query
 	defaultWait     = 5 * time.Minute
 )
@@ -24,7 +24,7 @@ func requestTimeout(req *http.Request) time.Duration {
 	case req.URL.Path == "/v1/snapshot" && !isRead(req):
 		return restoreTimeout
 	case isStream(req):
-		return 2 * responseTimeout // the client may still be sending
+		return 2 * responseTimeout // part of the body may still be in transit
 	}
 	return responseTimeout
 }

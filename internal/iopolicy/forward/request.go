@@ -110,6 +110,12 @@ func (r *Request) Step(now time.Duration, event Event) (e Effects) {
 	return e
 }
 
+// RestartTimeout makes Options.Timeout count from now. The driver calls it while a
+// request's body is being sent, so that the timeout limits only a stall.
+func (r *Request) RestartTimeout(now time.Duration) {
+	r.deadline.at = now + r.opts.Timeout + r.opts.Wait
+}
+
 func (r *Request) expired(now time.Duration) bool { return r.deadline.set && now >= r.deadline.at }
 
 // endAttempt records how an attempt ended, and starts another if that is safe.

@@ -1,7 +1,6 @@
 package mux
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -11,12 +10,10 @@ import (
 	"os"
 	"sync"
 	"time"
-
-	"praetor/internal/lib/wire"
 )
 
-// ErrTooLong means that a response is larger than MaxResponse. The server has still
-// executed the request.
+// ErrTooLong means that a response is larger than MaxRead or MaxResponse. The server has
+// still executed the request.
 var ErrTooLong = errors.New("mux: the response is too large")
 
 var (
@@ -118,6 +115,7 @@ func (c *Client) run(l *link, addr string) {
 			_ = writeLoop(conn, l.queue, l.down) // receive returns the reason
 			conn.Close()
 		}()
+		go l.sendHeartbeats()
 		err = l.receive(conn)
 		conn.Close()
 	}
@@ -136,10 +134,10 @@ func (c *Client) connect(addr string) (net.Conn, error) {
 		return nil, err
 	}
 	var hello [1]byte
-	_ = conn.SetReadDeadline(time.Now().Add(heartbeatTimeout))
+	_ = conn.SetReadDeadline(time.Now().Add(heartbeatInterval))
 	switch _, err = io.ReadFull(conn, hello[:]); {
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		err = fmt.Errorf("connected, but received nothing for %v", heartbeatTimeout)
+		err = fmt.Errorf("connected, but received nothing for %v", heartbeatInterval)
 	case err != nil:
 		err = errHello
 	case hello[0] != version:
@@ -176,7 +174,13 @@ func (l *link) roundTrip(req *http.Request, body []byte) (payload []byte, sent b
 	id := l.lastID
 	l.waiting[id] = c
 	l.mu.Unlock()
-	defer l.unregister(id)
+	defer func() {
+		if err != nil { // otherwise receive has removed the request
+			l.mu.Lock()
+			delete(l.waiting, id)
+			l.mu.Unlock()
+		}
+	}()
 	frame := appendRequest(beginFrame(make([]byte, 0, 512+len(body)), id), req)
 	select {
 	case l.queue <- endFrame(append(frame, body...)):
@@ -195,25 +199,10 @@ func (l *link) roundTrip(req *http.Request, body []byte) (payload []byte, sent b
 	}
 }
 
-// unregister stops waiting for the response to a request.
-func (l *link) unregister(id uint64) {
-	l.mu.Lock()
-	delete(l.waiting, id)
-	l.mu.Unlock()
-}
-
 // receive delivers each response to its waiting request, until the connection breaks.
 func (l *link) receive(conn net.Conn) error {
-	r := bufio.NewReaderSize(conn, 64<<10)
-	for {
-		if err := l.awaitFrame(conn, r); err != nil {
-			return err
-		}
-		payload, err := wire.ReadFrame(r, nil, MaxResponse)
-		if err != nil {
-			return err
-		}
-		id, resp, err := splitID(payload)
+	for r := newFrameReader(conn); ; {
+		id, resp, err := r.next(silenceTimeout, MaxResponse)
 		if err != nil {
 			return err
 		}
@@ -227,24 +216,18 @@ func (l *link) receive(conn net.Conn) error {
 	}
 }
 
-// awaitFrame waits until a frame starts to arrive. If the connection stays idle, it
-// sends a heartbeat and waits once more.
-func (l *link) awaitFrame(conn net.Conn, r *bufio.Reader) error {
-	if frameBuffered(r) {
-		return nil
-	}
-	_ = conn.SetReadDeadline(time.Now().Add(heartbeatAfter))
-	_, err := r.Peek(1)
-	if errors.Is(err, os.ErrDeadlineExceeded) {
+// sendHeartbeats runs until the connection breaks. It sends heartbeats even while data
+// arrives, because the server would consider a client idle that only receives.
+func (l *link) sendHeartbeats() {
+	for {
+		select {
+		case <-time.After(heartbeatInterval):
+		case <-l.down:
+			return
+		}
 		select {
 		case l.queue <- endFrame(beginFrame(nil, 0)):
 		default: // the queue is full; the frames in it serve as a heartbeat
 		}
-		_ = conn.SetReadDeadline(time.Now().Add(heartbeatTimeout))
-		_, err = r.Peek(1)
 	}
-	if err == nil {
-		_ = conn.SetReadDeadline(time.Now().Add(sendTimeout)) // for the rest of the frame
-	}
-	return err
 }

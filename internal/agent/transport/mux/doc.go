@@ -8,11 +8,13 @@
 //		resp, err := c.RoundTrip(req) // on ErrTooLong, use another transport
 //	}
 //
-//	err := mux.Serve(ctx, conn, reader, handler, log) // on the server
+//	err := mux.Serve(ctx, conn, handler, log) // on the server
 //
 // Both sides hold each message entirely in memory: a request body of at most
 // MaxBody bytes, and a response of at most MaxResponse bytes. No flow control is
-// needed. Larger or slower requests should use another transport.
+// needed. Larger or slower requests should use another transport. A frame delays all
+// those behind it, so the response to a read, which the client can repeat elsewhere,
+// may have only MaxRead bytes. Older servers allow MaxResponse for reads too.
 //
 // # Wire format
 //
@@ -30,10 +32,10 @@
 //	         | 0            |                                               heartbeat
 //	         +--------------+
 //
-// Responses may arrive in any order. A client that receives nothing for 5 s sends a
-// heartbeat, which the server echoes. If nothing arrives for another 5 s, the client
-// considers the connection broken. A server closes the connection of a client that
-// stays silent for 30 s.
+// Responses may arrive in any order. A client sends a heartbeat every 5 s, which the
+// server echoes. A client closes the connection if no frame begins for 10 s, and a server
+// after 30 s. A frame that has begun may take as long as it makes progress (package
+// progress).
 //
 // Invariants:
 //

@@ -1,14 +1,12 @@
 package mux
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
 	"io"
 	"net/http"
-	"strconv"
 	"strings"
 
 	"praetor/internal/lib/wire"
@@ -18,6 +16,7 @@ import (
 const (
 	MaxBody        = 64 << 10 // bytes in a request body
 	MaxResponse    = 1 << 20  // bytes in a response, including its headers
+	MaxRead        = 64 << 10 // the same for GET and HEAD, which can be repeated on another transport
 	maxRequestHead = 64 << 10 // bytes in a request without its body
 	maxHeaderCount = 256
 )
@@ -61,16 +60,6 @@ func beginFrame(dst []byte, id uint64) []byte {
 func endFrame(frame []byte) []byte {
 	binary.BigEndian.PutUint32(frame, uint32(len(frame)-lengthPrefixSize))
 	return frame
-}
-
-// frameBuffered reports whether the next frame is fully buffered, so that reading it
-// will not block.
-func frameBuffered(r *bufio.Reader) bool {
-	if r.Buffered() < lengthPrefixSize {
-		return false
-	}
-	b, _ := r.Peek(lengthPrefixSize) // cannot fail: these bytes are buffered
-	return uint64(r.Buffered()) >= lengthPrefixSize+uint64(binary.BigEndian.Uint32(b))
 }
 
 // splitID splits a payload into the request's ID and the rest.
@@ -137,13 +126,25 @@ func decodeResponse(b []byte, req *http.Request) (*http.Response, error) {
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("mux: decode response: %w", err)
 	}
-	code := int(status)
-	return &http.Response{
-		Status: strconv.Itoa(code) + " " + http.StatusText(code), StatusCode: code,
-		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: h, Request: req,
-		Body: io.NopCloser(bytes.NewReader(body)), ContentLength: int64(len(body)),
-	}, nil
+	resp := &response{Response: http.Response{
+		StatusCode: int(status), Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
+		Header: h, Request: req, ContentLength: int64(len(body)),
+	}}
+	resp.body.Reset(body)
+	resp.Body = &resp.body
+	return &resp.Response, nil
 }
+
+// A response shares one allocation with its body.
+type response struct {
+	http.Response
+	body memoryBody
+}
+
+type memoryBody struct{ bytes.Reader }
+
+// Close implements io.Closer.
+func (*memoryBody) Close() error { return nil }
 
 func appendHeaders(b []byte, h http.Header) []byte {
 	n := 0

@@ -1,7 +1,6 @@
 package mux
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -33,7 +32,7 @@ func (s *pipeServer) dial(ctx context.Context, _ string) (net.Conn, error) {
 	s.dials.Add(1)
 	a, b := net.Pipe()
 	s.conns <- b
-	go func() { s.serveErrs <- Serve(ctx, b, bufio.NewReader(b), s, slog.New(slog.DiscardHandler)) }()
+	go func() { s.serveErrs <- Serve(ctx, b, s, slog.New(slog.DiscardHandler)) }()
 	return a, nil
 }
 
@@ -120,7 +119,7 @@ func TestOversizedResponseFailsOnlyItsRequest(t *testing.T) {
 		case "/headers":
 			w.Header().Set("X-Long", strings.Repeat("x", MaxResponse))
 		case "/fits":
-			_, _ = w.Write(make([]byte, MaxResponse-100))
+			_, _ = w.Write(make([]byte, MaxRead-100))
 		}
 	})
 	c := NewClient(t.Context(), h.dial)
@@ -129,7 +128,7 @@ func TestOversizedResponseFailsOnlyItsRequest(t *testing.T) {
 			t.Errorf("%s: %v, want %v", path, err, ErrTooLong)
 		}
 	}
-	if got := formatResult(c.RoundTrip(newRequest(t, "GET", "/fits", ""))); len(got) != MaxResponse-100+len("200 ") {
+	if got := formatResult(c.RoundTrip(newRequest(t, "GET", "/fits", ""))); len(got) != MaxRead-100+len("200 ") {
 		t.Errorf("response within the limit has the wrong size %d: %.100s", len(got), got)
 	}
 	if h.dials.Load() != 1 {
@@ -248,8 +247,8 @@ func TestHeartbeatDistinguishesDeadFromSlowServer(t *testing.T) {
 		})
 		start := time.Now()
 		_, err := dead.RoundTrip(newRequest(t, "GET", "/", ""))
-		if elapsed := time.Since(start); err == nil || elapsed > heartbeatAfter+heartbeatTimeout {
-			t.Errorf("silent server: %v after %v, want an error after %v", err, elapsed, heartbeatAfter+heartbeatTimeout)
+		if elapsed := time.Since(start); err == nil || elapsed > silenceTimeout {
+			t.Errorf("silent server: %v after %v, want an error after %v", err, elapsed, silenceTimeout)
 		}
 	})
 }

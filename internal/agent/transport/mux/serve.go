@@ -1,39 +1,35 @@
 package mux
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
-	"runtime/debug"
-	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
+	"praetor/internal/lib/panics"
 	"praetor/internal/lib/stack"
-	"praetor/internal/lib/wire"
 )
 
 // maxInFlight is the maximum number of concurrent requests on one connection.
 const maxInFlight = 16384
 
-// Serve serves the requests that arrive on conn, reading them from r. It returns the
+// Serve serves the requests that arrive on conn. It returns the
 // reason for stopping: the connection broke, ctx is done, or the client sent invalid
 // data. Each request's context is derived from ctx and is canceled when the connection
 // closes. Before returning, Serve closes the connection and waits for the requests in
 // flight.
-func Serve(ctx context.Context, conn net.Conn, r *bufio.Reader, h http.Handler, log *slog.Logger) error {
+func Serve(ctx context.Context, conn net.Conn, h http.Handler, log *slog.Logger) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	s := &serverConn{ctx: ctx, handler: h, log: log, remote: conn.RemoteAddr().String(), queue: make(chan []byte, queueLength)}
 	stop := context.AfterFunc(ctx, func() { conn.Close() }) // stops writeLoop and receive
 	defer stop()
 	s.running.Go(func() { cancel(writeLoop(conn, s.queue, ctx.Done())) })
 	s.send([]byte{version})
-	err := s.receive(conn, r)
+	err := s.receive(conn)
 	cancel(err)
 	s.running.Wait()
 	return context.Cause(ctx)
@@ -59,16 +55,9 @@ func (s *serverConn) send(frame []byte) {
 }
 
 // receive reads requests and handles each in its own goroutine.
-func (s *serverConn) receive(conn net.Conn, r *bufio.Reader) error {
-	for {
-		if !frameBuffered(r) {
-			_ = conn.SetReadDeadline(time.Now().Add(idleTimeout))
-		}
-		payload, err := wire.ReadFrame(r, nil, maxRequestHead+MaxBody)
-		if err != nil {
-			return err
-		}
-		id, rest, err := splitID(payload)
+func (s *serverConn) receive(conn net.Conn) error {
+	for r := newFrameReader(conn); ; {
+		id, rest, err := r.next(idleTimeout, maxRequestHead+MaxBody)
 		if err != nil {
 			return err
 		}
@@ -99,25 +88,25 @@ func rejectBusy(w http.ResponseWriter, _ *http.Request) {
 
 // handle runs h for one request and sends the response.
 func (s *serverConn) handle(id uint64, req *http.Request, h http.Handler) {
-	w := &responseWriter{header: http.Header{}, frame: beginFrame(make([]byte, 0, 512), id)}
+	w := &responseWriter{header: http.Header{}, frame: beginFrame(make([]byte, 0, 512), id), limit: MaxResponse}
+	if req.Method == http.MethodGet || req.Method == http.MethodHead {
+		w.limit = MaxRead
+	}
+	var err error
 	defer func() {
-		if p := recover(); p != nil {
-			if w.outcome != tooLong {
-				w.outcome = aborted
-			}
-			if p != http.ErrAbortHandler {
-				path, _, _ := strings.Cut(req.RequestURI, "?") // the query may contain a token
-				s.log.Error("panic while serving a forwarded request", "method", req.Method, "path", path, "panic", p, "stack", string(debug.Stack()))
-			}
+		if err != nil && w.outcome != tooLong {
+			w.outcome = aborted
 		}
 		s.inFlight.Add(-1)
 		s.send(w.finish())
 	}()
-	var err error
-	if req.URL, err = url.ParseRequestURI(req.RequestURI); err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
+	defer panics.Recover(s.log, &err)
+	target, parseErr := url.ParseRequestURI(req.RequestURI)
+	if parseErr != nil {
+		http.Error(w, parseErr.Error(), http.StatusBadRequest)
 		return
 	}
+	req.URL = target
 	h.ServeHTTP(w, req)
 }
 
@@ -125,6 +114,7 @@ func (s *serverConn) handle(id uint64, req *http.Request, h http.Handler) {
 type responseWriter struct {
 	header      http.Header
 	frame       []byte
+	limit       int  // bytes in the frame's payload
 	wroteHeader bool // the frame contains the status and headers
 	outcome     outcome
 }
@@ -141,28 +131,21 @@ func (w *responseWriter) WriteHeader(status int) {
 	w.frame = appendResponse(w.frame, status, w.header)
 }
 
-var errResponseTooLong = fmt.Errorf("%w: more than %d bytes", ErrTooLong, MaxResponse)
-
 // Write implements http.ResponseWriter.
 func (w *responseWriter) Write(b []byte) (int, error) {
 	w.WriteHeader(http.StatusOK)
-	if len(w.frame)-lengthPrefixSize+len(b) > MaxResponse {
+	if len(w.frame)-lengthPrefixSize+len(b) > w.limit {
 		w.outcome = tooLong
-		return 0, errResponseTooLong
+		return 0, ErrTooLong
 	}
 	w.frame = append(w.frame, b...)
 	return len(b), nil
 }
 
-// SetReadDeadline and SetWriteDeadline support http.ResponseController. They do
-// nothing: the request and response are in memory, so reads and writes never block.
-func (w *responseWriter) SetReadDeadline(time.Time) error  { return nil }
-func (w *responseWriter) SetWriteDeadline(time.Time) error { return nil }
-
 // finish returns the complete frame.
 func (w *responseWriter) finish() []byte {
 	w.WriteHeader(http.StatusOK)
-	if w.outcome == completed && len(w.frame)-lengthPrefixSize <= MaxResponse {
+	if w.outcome == completed && len(w.frame)-lengthPrefixSize <= w.limit {
 		return endFrame(w.frame)
 	}
 	// Keep the length prefix and the 8-byte ID, and replace the rest with the outcome.
