@@ -80,10 +80,12 @@ func address(subnet, host int) netip.Addr {
 	return netip.AddrFrom4([4]byte{127, 77, byte(subnet), byte(host)})
 }
 
+var userAddr = address(9, 1)
+
 func newCluster(r *run) *cluster {
 	l := r.layout
 	c := &cluster{run: r, net: memnet.New(r.seed), random: entropy.Seeded(fmt.Sprint(r.seed)), tokens: map[string]string{}}
-	c.userHost, c.external = c.net.Boot(address(9, 1)), startExternalHost(c.net, address(9, 2))
+	c.userHost, c.external = c.net.Boot(userAddr), startExternalHost(c.net, address(9, 2))
 	c.rootToken, c.gossipKey = c.random.UUID(), c.newGossipKey()
 	if l.Encryption == "certificates" {
 		c.addCA()
@@ -147,7 +149,7 @@ func (n *node) configure() {
 		"bind_addr": n.addr, "client_addr": n.addr, "translate_wan_addrs": true,
 		"retry_join": []string{n.dc.name + ".test"}, "retry_interval": "3s",
 		"dns_config": object{"use_cache": n.CacheDNS}, "recursors": []string{n.external.addr.String()},
-		"http_config": object{"block_endpoints": []string{"/v1/kv/blocked"}},
+		"http_config": object{"block_endpoints": []string{"/v1/kv/blocked"}}, "ui_config": object{"enabled": true},
 	}
 	if n.StaleDiscovery {
 		n.config["discovery_max_stale"] = "1h"

@@ -34,10 +34,7 @@ func (u *user) wantKnownNames(limit time.Duration) {
 		{"failover.query.consul.", dns.TypeA, baselineAddress},
 	}
 	u.concurrently(len(names), func(u *user, i int) {
-		r := u.sendDNS(names[i].name, names[i].qtype).wantOK().wantBody(names[i].want)
-		if r.received.Sub(r.sent) > limit {
-			u.failf("%v; want a response within %v", r, limit)
-		}
+		u.sendDNS(names[i].name, names[i].qtype).wantBody(names[i].want).wantWithin(limit)
 	})
 	u.wantRemoteNames(u.otherDC(), limit)
 	u.sendDNS("gone.service.consul.", dns.TypeA).wantStatus(404)
@@ -47,10 +44,7 @@ func (u *user) wantKnownNames(limit time.Duration) {
 func (u *user) wantRemoteNames(dc *datacenter, limit time.Duration) {
 	kinds := []string{"service", "node", "query"}
 	u.concurrently(len(kinds), func(u *user, i int) {
-		r := u.sendDNS("baseline."+kinds[i]+"."+dc.name+".consul.", dns.TypeA).wantBody(baselineAddress)
-		if r.received.Sub(r.sent) > limit {
-			u.failf("%v; want a response within %v", r, limit)
-		}
+		u.sendDNS("baseline."+kinds[i]+"."+dc.name+".consul.", dns.TypeA).wantBody(baselineAddress).wantWithin(limit)
 	})
 }
 
@@ -79,9 +73,7 @@ func resolveDuringOutage(in *incident) {
 
 	in.partition(servers, without(in.nodes, servers...), 0) // to the others, the servers hang
 	u.wantKnownNames(firstWait)
-	if r := u.sendDNS("unknown.service.consul.", dns.TypeA).wantStatus(500); r.received.Sub(r.sent) > 2*time.Second {
-		u.failf("%v; want a response within 2s", r)
-	}
+	u.sendDNS("unknown.service.consul.", dns.TypeA).wantStatus(500).wantWithin(2 * time.Second)
 	wantRemote(firstWait)
 	in.sleep(2 * time.Second)
 	u.wantKnownNames(firstWait)

@@ -27,6 +27,9 @@
 // finishes leaves postconditions, such as "this key exists" or "this token is revoked",
 // which are verified again after restarts and at the end of the run.
 //
+// Visitors are workloads that use connections in unusual ways: they open the web UI's
+// stream and leave at a random moment.
+//
 // The last episode is an upheaval, which begins when the workloads have finished: a stray
 // agent, data directories restored from a copy, a truncated file, a change of the security
 // settings, or the loss of all servers. Three invariants matter most there:
@@ -36,6 +39,19 @@
 //     them stops serving within 10 seconds. This is checked throughout every run.
 //   - An agent that refuses to serve names a member or file and gives advice. The operator
 //     does exactly what is printed, and that ends the refusal.
+//
+// # Faults in the path of a request
+//
+// Before that run, a seed starts a cluster without workloads, in which it can assert how
+// long requests take and what they leave behind. Consecutive seeds take turns with these:
+//
+//   - Users abandon UI streams with large results. The agents release the queries.
+//   - Connections to the servers break in the middle of responses. No user, cache, UI
+//     stream or DNS answer takes a partial response for a complete one.
+//
+// In every run, a panic is a violation even if the agent recovers from it.
+//
+// # Reports
 //
 // In a report, s12 is a server, the second machine of dc1, and c24 is a client agent,
 // the fourth machine of dc2. A seed that hits a bug listed in known_test.go also prints
@@ -52,6 +68,7 @@
 //	operator_test.go   the phases of a run, and time limits for failover and recovery
 //	faults_test.go     outages, procedures, mistakes and upheavals, with their names for -fault
 //	advice_test.go     the advice that the operator understands, and how it is followed
+//	stream_test.go     the UI's stream; bulk_test.go has large data and cut responses
 //	replicas_test.go   the comparison of the servers' states
 //	workloads_test.go  the list of workloads; user_test.go and request_test.go run them
 //

@@ -30,6 +30,19 @@ var outages = []fault{
 	{"degrade a disk", degradeDisk, nil},
 }
 
+// linkOutages join some of the episodes that consist of several outages.
+var linkOutages = []fault{
+	{"cut connections to the server port", cutConnections, nil},
+	{"limit a node's bandwidth", limitBandwidth, nil},
+}
+
+// requestFaults assert how long requests take and what they leave behind, so each needs
+// a cluster without workloads. Consecutive seeds take turns running them.
+var requestFaults = []fault{
+	{"abandon UI streams", abandonStreams, nil},
+	{"cut responses short", cutResponses, nil},
+}
+
 // procedures are operator actions that the manual describes. Each starts with a healthy
 // cluster.
 var procedures = []fault{
@@ -117,6 +130,15 @@ func randomPlan(rng *rand.Rand, l layout) (plan []episode) {
 	return append(plan, episode{faults: []fault{pickFault(upheavals)}, quiet: true})
 }
 
+// addLinkOutages adds one of linkOutages to each episode of overlapping outages.
+func addLinkOutages(rng *rand.Rand, plan []episode) {
+	for i, e := range plan {
+		if len(e.faults) > 1 {
+			plan[i].faults = append(e.faults, pick(rng, linkOutages...))
+		}
+	}
+}
+
 // impair applies rule to all packets sent by a node in from to a node in to, until heal
 // is called or the episode ends.
 func (in *incident) impair(from, to []*node, rule memnet.Rule) (heal func()) {
@@ -195,6 +217,21 @@ func degradeNetwork(in *incident) {
 	rule := memnet.Rule{Loss: pick(in.rng, 0, 0.05, 0.25), Jitter: pick(in.rng, 10*time.Millisecond, 100*time.Millisecond, time.Second)}
 	in.logAction("  packets to %v: loss %v, jitter %v", nodes, rule.Loss, rule.Jitter)
 	in.impair(in.nodes, nodes, rule)
+}
+
+func cutConnections(in *incident) {
+	n := in.pickVictim(in.dc.nodes)
+	rule := memnet.Rule{FromPort: 8300, CutAfter: 1 + in.rng.IntN(pick(in.rng, 5_000, 100_000))}
+	in.logAction("  cut the connections of %s to servers after %d bytes", n, rule.CutAfter)
+	in.impair(in.nodes, []*node{n}, rule)
+}
+
+func limitBandwidth(in *incident) {
+	n, bandwidth := in.pickVictim(in.dc.nodes), pick(in.rng, slowestLink, 5*slowestLink)
+	in.logAction("  limit %s to %d bytes per second", n, bandwidth)
+	in.healFuncs = append(in.healFuncs,
+		in.net.AddRule(memnet.Rule{To: n.addr, Port: 8300, Bandwidth: bandwidth}),
+		in.net.AddRule(memnet.Rule{To: n.addr, FromPort: 8300, Bandwidth: bandwidth}))
 }
 
 func partitionWAN(in *incident) { in.partitionRandomly(in.dcs[0].nodes, in.dcs[1].nodes, 0) }

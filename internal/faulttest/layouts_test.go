@@ -42,6 +42,8 @@ func TestProceduresInChosenLayouts(t *testing.T) {
 		{"DNS token during an outage", layout{Servers: []int{3}, Encryption: "none", DownPolicy: "extend-cache"}, 1, revokeBeforeOutage},
 		{"DNS token during an outage with deny", layout{Servers: []int{3}, Encryption: "none", DownPolicy: "deny", CacheDNS: true}, 1, revokeBeforeOutage},
 		{"cached reads during an outage", threeServers, 1, readCachedDuringOutage},
+		{"abandoned UI streams", secure, 1, abandonStreams},
+		{"cut responses", twoDCs, 1, cutResponses},
 		{"recover twice", fiveServers, 2, recoverTwice},
 		{"recover twice in a partition", threeServers, 2, recoverTwicePartitioned},
 		{"recover a healthy cluster", threeServers, 2, recoverNeedlessly},

@@ -29,6 +29,7 @@ func (o *operator) runPlan(plan []episode) {
 	done := make(chan struct{})
 	launcher := o.fork()
 	o.activeUsers.Go(func() { launcher.runWorkload(func(u *user) { o.launchWorkloads(u, done) }) })
+	o.activeUsers.Go(func() { o.newUser(firstVisitorID).runWorkload(func(u *user) { o.launchVisitors(u, done) }) })
 	stopLaunching := sync.OnceFunc(func() { o.sleep(5 * time.Second); close(done) })
 	for _, e := range plan {
 		if e.quiet {
@@ -53,6 +54,10 @@ func (o *operator) runPlan(plan []episode) {
 func (o *operator) launch(fn func(*user)) {
 	var id int
 	o.locked(func() { o.lastID++; id = o.lastID })
+	o.launchAs(id, fn)
+}
+
+func (o *operator) launchAs(id int, fn func(*user)) {
 	u := o.newUser(id)
 	u.abandonOnRollback()
 	o.activeUsers.Go(func() { u.runWorkload(fn) })
@@ -74,6 +79,23 @@ func (o *operator) launchWorkloads(u *user, done chan struct{}) {
 				// The maximum pause is 300ms in the first round and 4s in later rounds.
 				u.sleep(randomDuration(u.rng, 0, min(time.Duration(round)*4*time.Second+300*time.Millisecond, 4*time.Second)))
 			}
+		}
+	}
+}
+
+// firstVisitorID separates the IDs of visitors, and thus their random numbers, from
+// those of other users.
+const firstVisitorID = 1_000_000
+
+// launchVisitors launches one of visitors every few seconds until done is closed.
+func (o *operator) launchVisitors(u *user, done chan struct{}) {
+	for id := firstVisitorID + 1; ; id++ {
+		o.launchAs(id, pick(u.rng, visitors...))
+		select {
+		case <-done:
+			return
+		default:
+			u.sleep(randomDuration(u.rng, 0, 10*time.Second))
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"runtime"
@@ -59,24 +60,28 @@ func TestRandomFaults(t *testing.T) {
 	}
 }
 
-// simulateSeed runs the DNS outages that apply to l, and then a random plan. It returns
-// the first run that fails, or else the last.
+// simulateSeed runs the DNS outages that apply to l, one of requestFaults, and then a
+// random plan. It returns the first run that fails, or else the last.
 func simulateSeed(t *testing.T, seed uint64, l layout, rng *rand.Rand) *run {
-	r, onlyDNS := new(run), false
-	for _, f := range dnsOutages {
+	r, onlyAlone, turn := new(run), false, requestFaults
+	if *faultFlag == "" {
+		turn = turn[seed%uint64(len(turn)):][:1]
+	}
+	for _, f := range slices.Concat(dnsOutages, turn) {
 		if !strings.Contains(f.name, *faultFlag) {
 			continue
 		}
-		if onlyDNS = *faultFlag != ""; f.requires(l) {
+		if onlyAlone = *faultFlag != ""; f.requires == nil || f.requires(l) {
 			if r = simulateAlone(t, seed, l, f); r.failure != nil {
 				return r
 			}
 		}
 	}
-	if onlyDNS {
+	if onlyAlone {
 		return r
 	}
 	plan := randomPlan(rng, l)
+	addLinkOutages(rand.New(rand.NewPCG(seed, firstVisitorID)), plan)
 	if *faultFlag != "" {
 		plan = planMatching(t, rng, l, *faultFlag)
 	}
@@ -97,7 +102,7 @@ func simulateAlone(t *testing.T, seed uint64, l layout, f fault) *run {
 
 // planMatching returns a plan with a single fault whose name contains substr.
 func planMatching(t *testing.T, rng *rand.Rand, l layout, substr string) []episode {
-	matches := slices.DeleteFunc(slices.Concat(outages, procedures, mistakes, upheavals), func(f fault) bool { return !strings.Contains(f.name, substr) })
+	matches := slices.DeleteFunc(slices.Concat(outages, linkOutages, procedures, mistakes, upheavals), func(f fault) bool { return !strings.Contains(f.name, substr) })
 	if len(matches) == 0 {
 		t.Fatalf("no fault name contains %q; see faults_test.go", substr)
 	}
@@ -130,6 +135,7 @@ func simulate(t *testing.T, seed uint64, l layout, scenario func(*operator)) *ru
 		synctest.Test(t, func(*testing.T) {
 			r.startTime = time.Now()
 			r.ctx, r.abort = context.WithCancel(context.Background())
+			slog.SetDefault(r.logger("an agent")) // some panics are logged there
 			c := newCluster(r)
 			o := &operator{user: c.newUser(0).withoutThinkTime().withLocalAgents()}
 			defer o.tearDown()

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/miekg/dns"
 )
@@ -53,7 +54,7 @@ func (u *user) agentFor(local bool) *node {
 func (u *user) roundTrip(n *node, request string, do func(context.Context, *process, *response) error) *response {
 	r := &response{user: u, request: request, node: n, sent: time.Now(), body: "the agent is down"}
 	if p := n.process.Load(); p != nil {
-		ctx, cancel := context.WithTimeout(p.ctx, requestTimeout)
+		ctx, cancel := context.WithTimeout(p.ctx, u.timeout)
 		defer cancel()
 		if err := do(ctx, p, r); err != nil {
 			r.status, r.body = 0, err.Error()
@@ -86,19 +87,9 @@ func (u *user) send(method, path string, body any) *response {
 	} else {
 		data = must(json.Marshal(body))
 	}
-	req := must(http.NewRequest(method, n.url()+"/v1/"+path, bytes.NewReader(data)))
-	if u.secret != "" {
-		scheme := [][2]string{{"X-Consul-Token", ""}, {"Authorization", "Bearer "}}[u.id%2]
-		req.Header.Set(scheme[0], scheme[1]+u.secret)
-	}
-	if len(data) > 64<<10 && u.rng.IntN(2) == 0 {
-		req.ContentLength = -1 // a chunked body
-	}
-	for pair := range slices.Chunk(u.header, 2) {
-		req.Header.Set(pair[0], pair[1])
-	}
+	req := u.newRequest(n, method, "/v1/"+path, data)
 	return u.roundTrip(n, fmt.Sprintf("%s /v1/%s %.200s", method, path, printable(data)), func(ctx context.Context, p *process, r *response) error {
-		resp, err := p.http.RoundTrip(req.WithContext(ctx))
+		resp, err := u.transportTo(p).RoundTrip(req.WithContext(ctx))
 		if err != nil {
 			return err
 		}
@@ -109,7 +100,37 @@ func (u *user) send(method, path string, body any) *response {
 	})
 }
 
-func printable(b []byte) string { return strings.ToValidUTF8(string(b[:min(len(b), 200)]), "?") }
+// newRequest returns a request to the agent on n, with the user's token and headers.
+func (u *user) newRequest(n *node, method, path string, data []byte) *http.Request {
+	req := must(http.NewRequest(method, n.url()+path, bytes.NewReader(data)))
+	if u.secret != "" {
+		scheme := [][2]string{{"X-Consul-Token", ""}, {"Authorization", "Bearer "}}[u.id%2]
+		req.Header.Set(scheme[0], scheme[1]+u.secret)
+	}
+	if len(data) > 64<<10 && u.rng.IntN(2) == 0 {
+		req.ContentLength = -1 // a chunked body
+	}
+	for pair := range slices.Chunk(u.header, 2) {
+		req.Header.Set(pair[0], pair[1])
+	}
+	return req
+}
+
+func (u *user) transportTo(p *process) http.RoundTripper {
+	if u.transport != nil {
+		return u.transport
+	}
+	return p.http
+}
+
+func printable(b []byte) string {
+	return strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) || r == unicode.ReplacementChar {
+			return '?'
+		}
+		return r
+	}, string(b[:min(len(b), 200)]))
+}
 
 func withQuery(path, param string) string {
 	if strings.Contains(path, "?") {
@@ -124,6 +145,9 @@ func withQuery(path, param string) string {
 func (u *user) sendDNS(name string, qtype uint16) *response {
 	u.sleep(randomDuration(u.rng, 0, u.maxThinkTime))
 	n, transport := u.agentFor(dns.IsFqdn(name)), pick(u.rng, "udp", "udp", "tcp")
+	if u.dnsOverTCP {
+		transport = "tcp"
+	}
 	if !dns.IsFqdn(name) {
 		if n.dc != u.dc || u.rng.IntN(4) == 0 {
 			name += "." + u.dc.name
@@ -289,6 +313,14 @@ func (r *response) index() uint64 {
 		r.failf("%v; X-Consul-Index is %q", r, r.header.Get("X-Consul-Index"))
 	}
 	return n
+}
+
+// wantWithin asserts that the response arrived within limit.
+func (r *response) wantWithin(limit time.Duration) *response {
+	if r.received.Sub(r.sent) > limit {
+		r.failf("%v; want a response within %v", r, limit)
+	}
+	return r
 }
 
 // wantHeader asserts the value of a response header.

@@ -1,6 +1,7 @@
 package faulttest
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -33,9 +34,12 @@ const (
 	survivesOutage   invariant = "DNS serves the last known result while no server responds"
 	recovers         invariant = "the cluster becomes healthy after the faults end"
 	staysUp          invariant = "an agent does not exit unexpectedly"
+	noPanic          invariant = "no request makes a handler panic"
 	quorumServes     invariant = "no non-voter stops a healthy quorum from serving"
 	sameState        invariant = "running servers hold the same state at the same index"
 	adviceWorks      invariant = "following an agent's advice ends its refusal to serve"
+	wholeResponses   invariant = "a partial response is never presented as complete"
+	released         invariant = "an agent releases the requests that users abandon or stall"
 	documented       invariant = "the API behaves as documented"
 )
 
@@ -162,6 +166,9 @@ type warningWriter logWriter
 
 func (w warningWriter) Write(b []byte) (int, error) {
 	w.locked(func() { w.warnings[w.name] = append(w.warnings[w.name], strings.TrimSpace(string(b))) })
+	if bytes.Contains(b, []byte("panic")) { // the agent survives it, and a user may see only an error
+		w.report(violation{noPanic, fmt.Sprintf("%s logged %s", w.name, b)}, nil)
+	}
 	return len(b), nil
 }
 

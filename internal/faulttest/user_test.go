@@ -3,6 +3,7 @@ package faulttest
 import (
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -35,6 +36,10 @@ type user struct {
 	secret       string      // ACL token
 	header       []string    // extra request headers, as name-value pairs
 	maxThinkTime time.Duration
+
+	dnsOverTCP bool
+	transport  http.RoundTripper // nil shares the connections of all users
+	timeout    time.Duration     // how long to wait for a complete response
 }
 
 // A workloadState holds the state shared by all users of one workload.
@@ -52,7 +57,7 @@ type abandoned struct{}
 func (c *cluster) newUser(id int) *user {
 	rng := rand.New(rand.NewPCG(c.seed, uint64(id)))
 	u := &user{
-		cluster: c, workloadState: &workloadState{id: id}, rng: rng, invariant: documented,
+		cluster: c, workloadState: &workloadState{id: id}, rng: rng, invariant: documented, timeout: requestTimeout,
 		// With two datacenters, the user targets the second one a third of the time.
 		dc: c.dcs[rng.IntN(3)/2%len(c.dcs)], maxThinkTime: pick(rng, 0, 0, 100*time.Millisecond, 600*time.Millisecond),
 	}
@@ -125,15 +130,19 @@ func (u *user) copyWith(f func(*user)) *user {
 
 // Each of these methods returns a copy of the user with one setting changed.
 
-func (u *user) withToken(secret string) *user { return u.copyWith(func(v *user) { v.secret = secret }) }
-func (u *user) viaAgent(n *node) *user        { return u.copyWith(func(v *user) { v.via, v.dc = n, n.dc }) }
-func (u *user) inDC(dc *datacenter) *user     { return u.copyWith(func(v *user) { v.via, v.dc = nil, dc }) }
+func (u *user) withToken(secret string) *user  { return u.copyWith(func(v *user) { v.secret = secret }) }
+func (u *user) viaAgent(n *node) *user         { return u.copyWith(func(v *user) { v.via, v.dc = n, n.dc }) }
+func (u *user) targeting(dc *datacenter) *user { return u.copyWith(func(v *user) { v.dc = dc }) }
+func (u *user) inDC(dc *datacenter) *user      { return u.copyWith(func(v *user) { v.via, v.dc = nil, dc }) }
 func (u *user) withHeader(header ...string) *user {
 	return u.copyWith(func(v *user) { v.header = header })
 }
 func (u *user) asserting(i invariant) *user { return u.copyWith(func(v *user) { v.invariant = i }) }
 func (u *user) withLocalAgents() *user      { return u.copyWith(func(v *user) { v.localDCOnly = true }) }
 func (u *user) withoutThinkTime() *user     { return u.copyWith(func(v *user) { v.maxThinkTime = 0 }) }
+func (u *user) withTransport(t http.RoundTripper) *user {
+	return u.copyWith(func(v *user) { v.transport = t })
+}
 
 // fork returns a copy of u that is safe to use in another goroutine.
 func (u *user) fork() *user {

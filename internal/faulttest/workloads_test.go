@@ -22,3 +22,7 @@ var workloads = []workload{
 	{fn: defaultToken, requires: func(l layout) bool { return l.hasACLs() && l.DefaultToken }},
 	{fn: hiddenDeletions, requires: layout.hasACLs}, {fn: tokenExpiry, requires: layout.hasACLs, slow: true},
 }
+
+// visitors are workloads that use connections in unusual ways. They run throughout the
+// run, beside the others.
+var visitors = []func(*user){watchInUI, watchInUI}
