@@ -49,6 +49,22 @@ func BenchmarkGetKey(b *testing.B) {
 	}
 }
 
+// BenchmarkHealthService measures a read of the passing instances of a service.
+func BenchmarkHealthService(b *testing.B) {
+	w := newWorld()
+	for i := range 10 {
+		w.send("", fmt.Sprintf(`PUT catalog/register {"Node":"node-%d","Address":"10.0.0.%[1]d","NodeMeta":{"rack":"a"},
+			"Service":{"Service":"web","Port":80,"Tags":["v1"]},"Checks":[{"CheckID":"serfHealth","Status":"passing"},
+			{"CheckID":"http","ServiceID":"web","Status":"passing"}]}`, i))
+	}
+	a := api.New(api.Config{Datacenter: "dc1", Agent: w.agent, Store: noBarrierStore{w.store}})
+	r, discard := httptest.NewRequest("GET", "/v1/health/service/web?passing", nil), discardWriter{http.Header{}}
+	b.ReportAllocs()
+	for b.Loop() {
+		a.ServeHTTP(discard, r)
+	}
+}
+
 // noBarrierStore is a store whose Barrier does not record its calls, which would
 // accumulate without limit in a benchmark.
 type noBarrierStore struct{ *apitest.Store }
