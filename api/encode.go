@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"strings"
 	"sync"
+
+	"praetor/kv"
 )
 
 // encode writes v as a JSON response, indented if ?pretty is set, and returns the
@@ -57,6 +59,8 @@ func appendValue(b []byte, v any, out *chunkWriter) ([]byte, error) {
 	switch v := v.(type) {
 	case entryList:
 		return v.appendJSON(b, out), nil
+	case []*kv.Entry:
+		return appendKeys(b, v, out), nil
 	case changesResponse:
 		return v.appendJSON(b, out)
 	}

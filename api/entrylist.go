@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"slices"
 	"strconv"
@@ -8,6 +9,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/apitypes"
+	"praetor/kv"
 )
 
 // entryList is the response to /v1/health/service, which load balancers poll
@@ -28,6 +30,27 @@ func (list entryList) appendJSON(b []byte, out *chunkWriter) []byte {
 			b = appendCheck(appendComma(b, j), c)
 		}
 		b = out.flush(append(b, "]}"...))
+	}
+	return append(b, ']')
+}
+
+// appendKeys appends key/value entries as encoding/json would. After each one it continues
+// with the buffer that out.flush returns.
+func appendKeys(b []byte, list []*kv.Entry, out *chunkWriter) []byte {
+	b = append(b, '[')
+	for i, e := range list {
+		b = strconv.AppendUint(append(appendComma(b, i), `{"LockIndex":`...), e.LockIndex, 10)
+		b = appendString(append(b, `,"Key":`...), e.Key)
+		b = strconv.AppendUint(append(b, `,"Flags":`...), e.Flags, 10)
+		if e.Value == nil {
+			b = append(b, `,"Value":null`...)
+		} else {
+			b = append(base64.StdEncoding.AppendEncode(append(b, `,"Value":"`...), e.Value), '"')
+		}
+		if e.Session != "" {
+			b = appendString(append(b, `,"Session":`...), e.Session)
+		}
+		b = out.flush(appendIndexes(b, e.CreateIndex, e.ModifyIndex))
 	}
 	return append(b, ']')
 }

@@ -2,10 +2,12 @@ package api
 
 import (
 	"encoding/json"
+	"math"
 	"math/rand/v2"
 	"testing"
 
 	"praetor/catalog"
+	"praetor/kv"
 )
 
 func TestEntryListMatchesEncodingJSON(t *testing.T) {
@@ -36,6 +38,16 @@ func TestEntryListMatchesEncodingJSON(t *testing.T) {
 		}
 		if got := entryList(list).appendJSON(nil, nil); string(got) != string(want) {
 			t.Fatalf("\n got %s\nwant %s", got, want)
+		}
+	}
+}
+
+func TestKeysMatchEncodingJSON(t *testing.T) {
+	full := &kv.Entry{LockIndex: 1, Key: "<é>\"", Flags: math.MaxUint64, Value: []byte("\xff\xfe"), Session: "s", CreateIndex: 2, ModifyIndex: 3}
+	for _, list := range [][]*kv.Entry{{}, {{}}, {full, {Value: []byte{}}}} {
+		want, _ := json.Marshal(list)
+		if got := appendKeys(nil, list, nil); string(got) != string(want) {
+			t.Errorf("\n got %s\nwant %s", got, want)
 		}
 	}
 }

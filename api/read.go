@@ -218,10 +218,11 @@ func (a *API) waitTime(c *call) time.Duration {
 func (a *API) setReadHeaders(c *call, index uint64) {
 	knownLeader, age := a.cfg.Store.Contact()
 	h := c.w.Header()
-	h["X-Consul-Index"] = []string{strconv.FormatUint(max(index, 1), 10)}
-	h["X-Consul-Knownleader"] = []string{strconv.FormatBool(knownLeader)}
-	h["X-Consul-Lastcontact"] = []string{strconv.FormatInt(age.Milliseconds(), 10)}
-	h["X-Consul-Effective-Consistency"] = []string{modeName(c.mode)}
+	values := []string{ // one allocation for all headers
+		strconv.FormatUint(max(index, 1), 10), strconv.FormatBool(knownLeader), strconv.FormatInt(age.Milliseconds(), 10), modeName(c.mode),
+	}
+	h["X-Consul-Index"], h["X-Consul-Knownleader"] = values[0:1:1], values[1:2:2]
+	h["X-Consul-Lastcontact"], h["X-Consul-Effective-Consistency"] = values[2:3:3], values[3:4:4]
 	if c.params.flag("cached") {
 		h.Set("X-Cache", "MISS")
 	}
