@@ -99,7 +99,7 @@ func (a *API) catalogNodes(c *call) (any, error) {
 // catalogServices returns the names and tags of all services. With ?filter or
 // ?node-meta, only matching instances are considered.
 func (a *API) catalogServices(c *call) (any, error) {
-	matches, err := parseFilter(c, catalogServiceFields)
+	matches, err := parseCatalogServiceFilter(c)
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +108,7 @@ func (a *API) catalogServices(c *call) (any, error) {
 		return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 			list, index := v.Catalog.InstancesWithMeta(ifAllVisible(c, meta, acl.AllNodes, acl.AllServices), w)
 			list = filterByACL(c, list, c.caller.MayReadInstance) // a filter can select on node fields
-			return tagsByName(filterSlice(list, func(i catalog.Instance) bool { return i.Node.HasMeta(meta) && matches(toCatalogService(i)) })), index
+			return tagsByName(filterSlice(list, func(i catalog.Instance) bool { return i.Node.HasMeta(meta) && matches(i) })), index
 		})
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
@@ -121,6 +121,14 @@ func (a *API) catalogServices(c *call) (any, error) {
 		}
 		return names, index
 	})
+}
+
+// parseCatalogServiceFilter compiles a ?filter that selects the fields of a CatalogService.
+// The predicate is not safe for concurrent use.
+func parseCatalogServiceFilter(c *call) (func(catalog.Instance) bool, error) {
+	matches, err := parseFilter(c, catalogServiceFields)
+	var s CatalogService // passed by pointer, or each term of the filter would copy it
+	return func(i catalog.Instance) bool { s = toCatalogService(i); return matches(&s) }, err
 }
 
 // tagsByName maps each service name in list to the sorted union of its instances' tags.
@@ -140,14 +148,16 @@ func (a *API) catalogService(c *call) (any, error) {
 	if c.pathArg == "" {
 		return nil, Invalidf("Missing service name: the path is /v1/catalog/service/NAME")
 	}
-	matches, err := parseFilter(c, catalogServiceFields)
+	matches, err := parseCatalogServiceFilter(c)
 	if err != nil {
 		return nil, err
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		list, index := c.selectInstances(v, w, catalog.AnyHealth)
-		list = sortNear(c, v, list, instanceNode)
-		return filterSlice(mapSlice(list, toCatalogService), matches), index
+		if c.params.has("filter") {
+			list = filterSlice(list, matches)
+		}
+		return mapSlice(sortNear(c, v, list, instanceNode), toCatalogService), index
 	})
 }
 

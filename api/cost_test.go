@@ -169,6 +169,37 @@ func TestEveryRouteBoundsItsCost(t *testing.T) {
 	}
 }
 
+func TestEmptyResponsesFromLargeStateAreCheap(t *testing.T) {
+	testdepth.SkipIfShort(t, "builds a large state")
+	w := newACLWorld(t.Context(), false, false).bootstrap()
+	for i := range 40 {
+		node := fmt.Sprintf(`{"Node":{"Verb":"set","Node":{"Node":"n%d","Address":"a"}}},`, i)
+		for _, op := range []string{
+			`{"Service":{"Verb":"set","Node":"n%d","Service":{"ID":"#","Service":"a","Tags":["x","y"],"TaggedAddresses":{"wan":{}}}}}`,
+			`{"Check":{"Verb":"set","Check":{"Node":"n%d","CheckID":"#","ServiceID":"#"}}}`, `{"KV":{"Verb":"set","Key":"a/%d/#"}}`,
+		} {
+			if rec := w.send("root", "PUT txn ["+node+repeat(100, fmt.Sprintf(op, i))+"]"); rec.Code != 200 {
+				t.Fatal(rec.Code, rec.Body)
+			}
+		}
+	}
+	sendAnonymously(t, w.api, "PUT", "/v1/txn", "["+repeat(state.MaxOperations, `{"KV":{"Verb":"get-tree"}}`)+"]")
+	for _, route := range w.api.Routes() {
+		for _, suffix := range []string{"", "a", "any", "?recurse"} {
+			sendAnonymously(t, w.api, "GET", route.Path+suffix, "")
+		}
+	}
+	withoutACLs := api.New(api.Config{Datacenter: "dc1", Agent: w.agent, Store: w.store})
+	for path, service := range map[string]string{"catalog/service/a": "Service", "catalog/services": "Service", "health/service/a": "Service."} {
+		for _, term := range []string{"%sID==z9", "z in %sTags", "%sMeta.a==z", "%sTaggedAddresses.wan.Port==1", "any %sTags as t{t==z}"} {
+			expr := strings.ReplaceAll(repeat(50, fmt.Sprintf(term, service)), ",", " or ")
+			if rec := sendAnonymously(t, withoutACLs, "GET", "/v1/"+path+"?filter="+url.QueryEscape(expr), ""); rec.Code != 200 {
+				t.Error(rec.Code, rec.Body)
+			}
+		}
+	}
+}
+
 // FuzzBodyCost sends a body in which the middle part is repeated.
 func FuzzBodyCost(f *testing.F) {
 	paths := []string{"agent/service/register", "agent/check/register", "catalog/register", "txn", "session/create",

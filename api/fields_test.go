@@ -314,8 +314,8 @@ func TestFlatAndNestedFiltersAgree(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", toFlatNames.Replace(f.source()), err)
 		}
-		if nested(i) != flatFilter(toCatalogService(i)) {
-			t.Fatalf("filter %s = %v, but %s = %v", f.source(), nested(i), toFlatNames.Replace(f.source()), flatFilter(toCatalogService(i)))
+		if nested(i) != flatFilter(new(toCatalogService(i))) {
+			t.Fatalf("filter %s = %v, but %s = %v", f.source(), nested(i), toFlatNames.Replace(f.source()), flatFilter(new(toCatalogService(i))))
 		}
 	}
 }

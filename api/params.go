@@ -110,15 +110,19 @@ func parseQuery(raw string, m method, isDelete bool) (query, error) {
 	if len(values) > maxParams {
 		return query{}, Invalidf("Invalid query string: %d different parameters, limit is %d", len(values), maxParams)
 	}
-	q := query{values: values}
-	for _, name := range slices.Sorted(maps.Keys(values)) {
+	q, names := query{values: values}, make([]string, 0, 8) // on the stack
+	for name := range values {
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	for _, name := range names {
 		_, known := knownParams[name]
 		suggestion := ""
 		if !known {
 			suggestion = suggestParam(name, m)
 		}
 		switch {
-		case containsWord(commonParams, name) || containsWord(m.params, name):
+		case containsWord(m.params, name) || containsWord(commonParams, name):
 			if err := checkValues(name, m.paramType(name), values[name], isDelete && containsWord(m.params, name)); err != nil {
 				return query{}, err
 			}
@@ -323,9 +327,21 @@ var (
 	nodeFields           = filter.Of[*catalog.Node]("CreateIndex", "ModifyIndex")
 	serviceFields        = filter.Of[*catalog.Service]("CreateIndex", "ModifyIndex")
 	checkFields          = filter.Of[*catalog.Check]("Definition", "CreateIndex", "ModifyIndex")
-	catalogServiceFields = filter.Of[CatalogService]("ServiceProxy", "ServiceConnect", "ServiceSocketPath", "ServiceLocality", "CreateIndex", "ModifyIndex")
+	catalogServiceFields = filter.Of[*CatalogService]("ServiceProxy", "ServiceConnect", "ServiceSocketPath", "ServiceLocality", "CreateIndex", "ModifyIndex")
 	memberFields         = filter.Of[Member]()
 )
+
+// Reflection would copy a map of structs for each term of a filter.
+func init() {
+	type address = catalog.ServiceAddress
+	fields := filter.Struct(func(a address) address { return a }, filter.Schema[address]{
+		"Address": filter.Text(func(a address) string { return a.Address }),
+		"Port":    filter.Number(func(a address) int { return a.Port }),
+	})
+	serviceFields["TaggedAddresses"] = filter.Map(func(s *catalog.Service) map[string]address { return s.TaggedAddresses }, fields)
+	catalogServiceFields["ServiceTaggedAddresses"] = filter.Map(
+		func(s *CatalogService) map[string]address { return s.ServiceTaggedAddresses }, fields)
+}
 
 // entryFields are the fields of a ServiceEntry.
 var entryFields = filter.Schema[catalog.Instance]{

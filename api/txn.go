@@ -73,6 +73,12 @@ func (a *API) txn(c *call) (any, error) {
 		return c.txnOutcomeResponse(missingSessionOutcome(v, ops)), nil
 	}
 	a.setReadHeaders(c, v.ClientIndex())
+	for i, op := range ops {
+		if op.Verb == state.VerbGetTree && c.caller != nil { // skip hidden keys instead of collecting them
+			ops[i].Visible = c.caller.MayReadKeysFrom
+			c.recordFiltered(!v.KV.Hides(op.Entry.Key, c.caller.MayReadKeysFrom))
+		}
+	}
 	out := v.ReadTxn(ops)
 	// A server that has not caught up since its restart cannot report data as absent.
 	if len(out.Errors) > 0 || len(out.Results) < len(ops) {

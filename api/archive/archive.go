@@ -54,7 +54,7 @@ const (
 
 // Size limits of the metadata and checksum files, in bytes.
 const (
-	maxMetaSize = 1 << 20
+	maxMetaSize = 64 << 10
 	maxSumsSize = 4096
 )
 

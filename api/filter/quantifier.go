@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // MaxQuantifiers is the maximum nesting depth of "any" and "all". An inner quantifier
@@ -90,9 +91,23 @@ func (p *parser) parseVariables() ([]string, error) {
 // scope holds the current element of a quantifier during evaluation. The outermost
 // scope has no element.
 type scope struct {
-	root       any // the value that the filter is applied to
+	root       any // points to the value that the filter is applied to
 	outer      *scope
-	key, value any // the current element
+	key, value any // point to the current element
+}
+
+// withRoot wraps the test of a quantifier so that it has an outermost scope. Scopes are
+// pooled, because a filter may enter millions of them.
+func withRoot[T any](pred test[T]) test[T] {
+	pool := sync.Pool{New: func() any { return &scope{root: new(T)} }}
+	return func(in *scope, v T) bool {
+		if in == nil {
+			in = pool.Get().(*scope)
+			defer pool.Put(in)
+			*in.root.(*T) = v
+		}
+		return pred(in, v)
+	}
 }
 
 // binding maps a quantifier's variables to fields.
@@ -111,13 +126,13 @@ func bodyCompiler[T any](q *quantifier, fields Schema[T], outer *binding) func(e
 		}
 		delete(bound, "_")
 		pred, err := compile(q.body, fields, &binding{outer, bound})
-		return func(in, _ *scope) bool { return pred(in, in.root.(T)) }, err
+		return func(in, _ *scope) bool { return pred(in, *in.root.(*T)) }, err
 	}
 }
 
 // quantify compiles a quantifier over the items of a T. If a quantifier over a map has
 // only one variable, it is bound to the key.
-func quantify[T, K, V any](m *match, items func(T) func(yield func(K, V) bool), key Field[K], value Field[V], isMap bool) (test[T], error) {
+func quantify[T, K, V any](m *match, items func(x T, yield func(K, V) bool), key Field[K], value Field[V], isMap bool) (test[T], error) {
 	k := scopeField(key, func(s *scope) any { return s.key })
 	v := scopeField(value, func(s *scope) any { return s.value })
 	elem := v
@@ -125,14 +140,27 @@ func quantify[T, K, V any](m *match, items func(T) func(yield func(K, V) bool), 
 		elem = k
 	}
 	pred, err := m.compileBody(elem, k, v)
-	// "any" stops at the first element that matches, "all" at the first that does not.
-	return func(in *scope, x T) bool {
-		for key, value := range items(x) {
-			if s := (&scope{in.root, in, key, value}); pred(s, s) != m.negated {
-				return !m.negated
-			}
+	type cursor struct {
+		scope
+		visit   func(K, V) bool
+		stopped bool // "any" stops at the first element that matches, "all" at the first that does not
+	}
+	pool := sync.Pool{New: func() any {
+		key, value := new(K), new(V)
+		c := &cursor{scope: scope{key: key, value: value}}
+		c.visit = func(k K, v V) bool {
+			*key, *value = k, v
+			c.stopped = pred(&c.scope, &c.scope) != m.negated
+			return !c.stopped
 		}
-		return m.negated
+		return c
+	}}
+	return func(in *scope, x T) bool {
+		c := pool.Get().(*cursor)
+		defer pool.Put(c)
+		c.root, c.outer, c.stopped = in.root, in, false
+		items(x, c.visit)
+		return c.stopped != m.negated
 	}, err
 }
 
@@ -141,7 +169,7 @@ func quantify[T, K, V any](m *match, items func(T) func(yield func(K, V) bool), 
 func scopeField[V any](f Field[V], get func(*scope) any) Field[*scope] {
 	return func(m *match, depth int) (test[*scope], error) {
 		pred, err := f(m, depth)
-		return func(in, s *scope) bool { return pred(in, get(s).(V)) }, err
+		return func(in, s *scope) bool { return pred(in, *get(s).(*V)) }, err
 	}
 }
 

@@ -49,7 +49,7 @@ func fieldOfType(t reflect.Type, get func(reflect.Value) reflect.Value) Field[re
 	case reflect.Struct:
 		return Struct(get, structSchema(t))
 	case reflect.Slice:
-		return Texts(func(v reflect.Value) []string { return get(v).Interface().([]string) })
+		return Texts(func(v reflect.Value) []string { list, _ := reflect.TypeAssert[[]string](get(v)); return list })
 	case reflect.Map:
 		if t == reflect.TypeFor[map[string]string]() {
 			return Map(func(v reflect.Value) map[string]string { return get(v).Interface().(map[string]string) }, Text(Itself))

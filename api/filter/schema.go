@@ -57,12 +57,7 @@ func compile[T any](n node, fields Schema[T], bound *binding) (test[T], error) {
 		collection := *n.collection
 		collection.compileBody = bodyCompiler(n, fields, bound)
 		pred, err := compile(&collection, fields, bound)
-		return func(in *scope, v T) bool {
-			if in == nil {
-				in = &scope{root: v}
-			}
-			return pred(in, v)
-		}, err
+		return withRoot(pred), err
 	}
 	m := n.(*match)
 	if pred, err := compileBound[T](m, bound); pred != nil || err != nil {
@@ -139,9 +134,9 @@ func (m *match) compileStringList() (func([]string) bool, error) {
 	return pred, m.requireOp("a list", opContains, opIsEmpty)
 }
 
-// elements adapts a list getter to return an iterator over the list.
-func elements[T, S any](get func(T) []S) func(T) func(yield func(int, S) bool) {
-	return func(v T) func(yield func(int, S) bool) { return slices.All(get(v)) }
+// elements adapts a list getter to iterate over the list.
+func elements[T, S any](get func(T) []S) func(v T, yield func(int, S) bool) {
+	return func(v T, yield func(int, S) bool) { slices.All(get(v))(yield) }
 }
 
 func identityInt(i int) int { return i }
@@ -226,7 +221,7 @@ func Sparse[T, V any](get func(T) map[string]V, keys []string, value Field[V]) F
 // compileWholeMap compiles a match that selects the map itself rather than one of its
 // values.
 func compileWholeMap[T, V any](m *match, get func(T) map[string]V, value Field[V]) (test[T], error) {
-	items := func(v T) func(yield func(string, V) bool) { return maps.All(get(v)) }
+	items := func(v T, yield func(string, V) bool) { maps.All(get(v))(yield) }
 	switch m.op {
 	case opQuantify:
 		return quantify(m, items, Text(Itself), value, true)

@@ -91,6 +91,8 @@ type Operation struct {
 	Index uint64 // compared by VerbCAS, VerbDeleteCAS and VerbCheckIndex
 	Entry *kv.Entry
 	Row   *catalog.Registration
+	// Visible, if set, limits a VerbGetTree in a read-only transaction; see kv.Listing.
+	Visible func(key string) (visible bool, until string)
 }
 
 // Limits on a transaction.
@@ -167,7 +169,11 @@ func (o *opRunner) run(op Operation) error {
 	case op.Verb.IsWrite():
 		return o.writeKey(op)
 	case op.Verb == VerbGetTree:
-		for _, e := range o.kvTxn().All(op.Entry.Key) {
+		entries := o.kvTxn().All(op.Entry.Key)
+		if op.Visible != nil {
+			entries = o.kvState.Scan(kv.Listing{Prefix: op.Entry.Key, Visible: op.Visible})
+		}
+		for _, e := range entries {
 			if err := o.addEntry(e); err != nil {
 				return err
 			}
