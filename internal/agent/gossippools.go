@@ -74,6 +74,7 @@ func (a *serverAgent) wanTags() map[string]string {
 func (a *Agent) gossipConfig() swim.Config {
 	cfg := swim.DefaultLAN()
 	a.cfg.GossipLAN.Apply(&cfg)
+	cfg.TCPTimeout = gossip.MaxExchangeTime
 	cfg.Label = a.cfg.Node.Datacenter // excludes agents from other datacenters
 	cfg.Addr = netip.AddrPortFrom(a.cfg.Addresses.Advertise, uint16(a.cfg.Ports.SerfLAN))
 	cfg.PacketSize = a.gossipGuard.MaxPlaintext(cfg.PacketSize)

@@ -122,6 +122,7 @@ const (
 func (f *Federation) newCore(left bool) (*swim.Pool, error) {
 	agent, cfg := f.opts.Config, swim.DefaultWAN()
 	agent.GossipWAN.Apply(&cfg)
+	cfg.TCPTimeout = gossip.MaxExchangeTime
 	cfg.Name, cfg.ID, cfg.Rand = f.selfName(), f.opts.NodeID, f.opts.Join.Rand.NewRand()
 	cfg.Label = Label
 	if left {

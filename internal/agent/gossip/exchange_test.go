@@ -8,9 +8,12 @@ import (
 	"net"
 	"net/netip"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"praetor/internal/dev/loopback"
 	"praetor/internal/lib/network"
+	"praetor/internal/lib/network/memnet"
 	"praetor/swim"
 )
 
@@ -57,6 +60,37 @@ func TestSmallExchangesBypassStateExchangeLimit(t *testing.T) {
 			t.Errorf("state exchange failed: %v", err)
 		}
 	}
+}
+
+func TestExchangeIsLimitedByProgress(t *testing.T) {
+	const size = 1 << 20
+	synctest.Test(t, func(t *testing.T) {
+		n, log := memnet.New(1), slog.New(slog.DiscardHandler)
+		listen := func(addr netip.AddrPort) *Port {
+			port, err := Listen(n.Boot(addr.Addr()), addr, newGuard("", log), log)
+			if err != nil {
+				t.Fatal(err)
+			}
+			port.Stream = func(_ context.Context, _ netip.AddrPort, _ []byte) ([]byte, error) { return make([]byte, size), nil }
+			go port.Run(t.Context())
+			return port
+		}
+		to := netip.MustParseAddrPort("10.0.0.2:8301")
+		port := listen(netip.MustParseAddrPort("10.0.0.1:8301"))
+		listen(to)
+		small, _ := joinRequests(t)
+		request := swim.Stream{To: to, Data: append(small, make([]byte, size)...)}
+		n.AddRule(memnet.Rule{Bandwidth: 50_000})
+		if reply, err := port.exchange(t.Context(), request); len(reply) != size {
+			t.Errorf("at 400 kbit/s: got %d bytes and %v, want %d bytes", len(reply), err, size)
+		}
+		n.AddRule(memnet.Rule{FromPort: to.Port(), Bandwidth: 1000})
+		start := time.Now()
+		request.Data = small
+		if _, err := port.exchange(t.Context(), request); err == nil || time.Since(start) > streamTimeout+time.Second {
+			t.Errorf("trickling reply: got %v after %v, want an error after %v", err, time.Since(start), streamTimeout)
+		}
+	})
 }
 
 // joinRequests returns the two requests that a joining agent sends: first its name,

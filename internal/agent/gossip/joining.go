@@ -86,7 +86,7 @@ func (p *Pool) saveMembers(k knownMembers) error {
 	return p.join.Dir.Write(p.join.File, b)
 }
 
-const joinTimeout = 10 * time.Second // for one member, or for one DNS lookup
+const lookupTimeout = 10 * time.Second // for one DNS lookup
 
 // jitter returns a random duration in [d/2, 3d/2), so that agents that started together
 // do not keep retrying at the same moment.
@@ -179,7 +179,7 @@ func (p *Pool) mergeSplitPools(ctx context.Context, initial []string) {
 			return
 		}
 		for _, addr := range p.missingAddrs(ctx, targets, aliases) {
-			if err := p.joinAddr(ctx, addr); err == nil {
+			if err := p.requestJoin(ctx, addr); err == nil {
 				aliases[addr] = true
 				p.log.Info("agent: merged with a separate part of the gossip pool", "peer", addr)
 				break // the other addresses may belong to the same part
@@ -247,7 +247,7 @@ func (p *Pool) joinOne(ctx context.Context, target string) error {
 	}
 	var errs []error
 	for _, addr := range addrs {
-		err := p.joinAddr(ctx, addr)
+		err := p.requestJoin(ctx, addr)
 		if err == nil {
 			return nil
 		}
@@ -258,12 +258,6 @@ func (p *Pool) joinOne(ctx context.Context, target string) error {
 
 func (p *Pool) isOwnAddr(addr netip.AddrPort) bool {
 	return slices.ContainsFunc(p.Members(), func(m swim.Member) bool { return m.Name == p.self.Name && m.Addr == addr })
-}
-
-func (p *Pool) joinAddr(ctx context.Context, addr netip.AddrPort) error {
-	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
-	defer cancel()
-	return p.requestJoin(ctx, addr)
 }
 
 // resolve returns the addresses of a target: "host", "host:port" or an IP address. On
@@ -283,7 +277,7 @@ func (p *Pool) resolve(ctx context.Context, target string) ([]netip.AddrPort, er
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return []netip.AddrPort{netip.AddrPortFrom(ip.Unmap(), port)}, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	ips, err := p.lookup(ctx, "ip", host)
 	if err != nil {

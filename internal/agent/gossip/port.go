@@ -13,6 +13,7 @@ import (
 	"praetor/internal/agent/limit"
 	"praetor/internal/lib/network"
 	"praetor/internal/lib/panics"
+	"praetor/internal/lib/progress"
 	"praetor/internal/lib/wire"
 	"praetor/swim"
 	"praetor/swim/keyring"
@@ -43,7 +44,7 @@ const (
 	maxPacket          = 64 << 10
 	maxExchange        = 16 << 20
 	maxFrame           = maxExchange + keyring.Overhead
-	streamTimeout      = 10 * time.Second
+	streamTimeout      = 10 * time.Second // for a keyring request, or for each piece of an exchange
 	maxInboundStreams  = 128
 	maxOutboundStreams = 128
 	inboundSlotWait    = 100 * time.Millisecond
@@ -54,6 +55,10 @@ const (
 	maxQueuedStateSyncs = 24
 	stateSyncWait       = 3 * time.Second
 )
+
+// MaxExchangeTime is the value for swim.Config.TCPTimeout. It can be long enough for a
+// large pool on a slow link, because the port itself ends an exchange that stalls.
+const MaxExchangeTime = 5 * time.Minute
 
 // Listen opens the UDP socket and the TCP listener on addr.
 func Listen(n network.Network, addr netip.AddrPort, guard *Guard, log *slog.Logger) (*Port, error) {
@@ -122,8 +127,7 @@ func (port *Port) readPackets(ctx context.Context) {
 func (port *Port) serve(ctx context.Context, c net.Conn) {
 	defer func() { <-port.inbound }()
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(streamTimeout))
-	b, err := wire.ReadFrame(c, nil, maxFrame)
+	b, err := readExchange(c, streamTimeout)
 	if errors.Is(err, wire.ErrTooLong) {
 		port.Guard.recordDrop(remoteAddr(c), &dropError{dropOversized, "invalid exchange: " + err.Error() + "; the sender appears to be another program, such as a Consul agent, which cannot join a Praetor cluster"})
 		return
@@ -134,6 +138,7 @@ func (port *Port) serve(ctx context.Context, c net.Conn) {
 	}
 	if kind, sealed := keyring.IsSealed(b); sealed && kind == keyring.Control {
 		defer panics.Recover(port.log, nil) // the peer sees the connection close without a reply
+		c.SetDeadline(time.Now().Add(streamTimeout))
 		port.Guard.serveKeyringRPC(c, b)
 		return
 	}
@@ -143,20 +148,28 @@ func (port *Port) serve(ctx context.Context, c net.Conn) {
 		port.Guard.recordDrop(from, err)
 		return
 	}
-	if swim.IsPushPull(b) {
-		if !port.stateQueue.Enter(stateSyncWait) {
-			port.Guard.recordDrop(from, errBusy)
-			return // the peer retries or tries another member
-		}
-		defer port.stateQueue.Leave()
+	isPushPull := swim.IsPushPull(b)
+	if isPushPull && !port.stateQueue.Enter(stateSyncWait) {
+		port.Guard.recordDrop(from, errBusy)
+		return // the peer retries or tries another member
 	}
 	reply, err := port.Stream(ctx, from, b)
+	if isPushPull {
+		port.stateQueue.Leave() // before the reply, so that a slow peer does not hold the slot
+	}
 	if err != nil {
 		port.log.Info("gossip: exchange rejected", "from", c.RemoteAddr(), "reason", err)
 		return
 	}
 	reply, _ = port.Guard.seal(keyring.Exchange, nonce, reply)
-	c.Write(wire.AppendFrame(nil, reply))
+	progress.NewWriter(c).Write(wire.AppendFrame(nil, reply))
+}
+
+// readExchange reads the request or the reply of an exchange.
+func readExchange(c net.Conn, timeout time.Duration) ([]byte, error) {
+	r := progress.NewReader(c)
+	r.Restart(timeout)
+	return wire.ReadFrame(r, nil, maxFrame)
 }
 
 // errBusy rejects an exchange that may succeed if retried.
@@ -220,10 +233,11 @@ func (port *Port) exchangeWith(ctx context.Context, s swim.Stream, ring *keyring
 	}
 	defer c.Close()
 	request, nonce := port.Guard.sealWith(ring, keyring.Exchange, keyring.Nonce{}, s.Data)
-	if _, err := c.Write(wire.AppendFrame(nil, request)); err != nil {
+	if _, err := progress.NewWriter(c).Write(wire.AppendFrame(nil, request)); err != nil {
 		return nil, err
 	}
-	b, err := wire.ReadFrame(c, nil, maxFrame)
+	// The request may still be in the socket's buffer.
+	b, err := readExchange(c, streamTimeout+time.Duration(len(request))*progress.TimePerByte)
 	if errors.Is(err, io.EOF) {
 		err = errRejected
 	}
@@ -237,8 +251,7 @@ func (port *Port) exchangeWith(ctx context.Context, s swim.Stream, ring *keyring
 	return b, err
 }
 
-// dialGossip connects to a member. The connection can be used for at most
-// streamTimeout.
+// dialGossip connects to a member. The connection's deadline is in streamTimeout.
 func dialGossip(ctx context.Context, n network.Network, to netip.AddrPort) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, streamTimeout)
 	defer cancel()

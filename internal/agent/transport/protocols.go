@@ -15,6 +15,7 @@ import (
 
 	"praetor/internal/agent/transport/mux"
 	"praetor/internal/agent/trust"
+	"praetor/internal/lib/progress"
 )
 
 // protocols holds the two transports that carry requests to the server port. Most
@@ -128,12 +129,8 @@ type liveConn struct {
 	sentBy atomic.Int64 // time after opened by which a slow link has carried all that was written
 }
 
-// A liveConn assumes that a link takes at most timePerByte for each byte (160 kbit/s),
-// and that at most maxBacklog of data is queued.
-const (
-	timePerByte = 50 * time.Microsecond
-	maxBacklog  = time.Minute
-)
+// maxBacklog is how long a slow link takes for the data that can be queued ahead of a PING.
+const maxBacklog = time.Minute
 
 // Read implements net.Conn. It fails after two periods of silence, the second of which
 // follows a PING. It waits longer while the PING may be queued behind an upload.
@@ -149,7 +146,7 @@ func (c *liveConn) Read(p []byte) (n int, err error) {
 
 // Write implements net.Conn.
 func (c *liveConn) Write(p []byte) (int, error) {
-	backlog := min(c.backlog()+time.Duration(len(p))*timePerByte, maxBacklog)
+	backlog := min(c.backlog()+time.Duration(len(p))*progress.TimePerByte, maxBacklog)
 	c.sentBy.Store(int64(time.Since(c.opened) + backlog))
 	return c.Conn.Write(p)
 }
