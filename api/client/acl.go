@@ -84,12 +84,11 @@ func (t ACLTable[T]) Delete(ctx context.Context, id string) error {
 // Get returns the object with the given ID. If it does not exist, the error satisfies
 // IsNotFound, except for tokens, where the status is 403.
 func (t ACLTable[T]) Get(ctx context.Context, id string, o QueryOptions) (*T, QueryMeta, error) {
-	v := new(T)
-	h, err := t.c.get(ctx, aclPath+t.singular+"/"+id, o.values(), v)
+	v, meta, err := getWithMeta[T](ctx, t.c, aclPath+t.singular+"/"+id, o.params())
 	if err != nil {
-		v = nil
+		return nil, meta, err
 	}
-	return v, parseQueryMeta(h), err
+	return &v, meta, nil
 }
 
 // Named is like Get but looks up a policy or role by name.
@@ -100,10 +99,9 @@ func (t ACLTable[T]) Named(ctx context.Context, name string, o QueryOptions) (*T
 // List returns the objects. params holds optional endpoint parameters, such as "policy"
 // for tokens. The result omits the Rules of policies and the Config of auth methods.
 func (t ACLTable[T]) List(ctx context.Context, params url.Values, o QueryOptions) (list []T, meta QueryMeta, err error) {
-	query := o.values()
+	query := o.params()
 	maps.Copy(query, params)
-	h, err := t.c.get(ctx, aclPath+t.plural, query, &list)
-	return list, parseQueryMeta(h), err
+	return getWithMeta[[]T](ctx, t.c, aclPath+t.plural, query)
 }
 
 // aclRequest sends body to a path under aclPath and returns the decoded response and
@@ -167,16 +165,12 @@ type ExpandedToken struct {
 
 // ExpandToken returns a token with its policies and roles.
 func (a ACL) ExpandToken(ctx context.Context, accessor string, o QueryOptions) (t ExpandedToken, meta QueryMeta, err error) {
-	query := o.values()
-	query.Set("expanded", "true")
-	h, err := a.c.get(ctx, aclPath+"token/"+accessor, query, &t)
-	return t, parseQueryMeta(h), err
+	return getWithMeta[ExpandedToken](ctx, a.c, aclPath+"token/"+accessor, o.params().with("expanded", true))
 }
 
 // Templates returns the policy templates, keyed by name.
 func (a ACL) Templates(ctx context.Context) (all map[string]PolicyTemplate, err error) {
-	_, err = a.c.get(ctx, aclPath+"templated-policies", nil, &all)
-	return all, err
+	return get[map[string]PolicyTemplate](ctx, a.c, aclPath+"templated-policies", nil)
 }
 
 // Preview renders a template with the given variables and returns the resulting policy.
@@ -214,14 +208,11 @@ type Question struct {
 // Explain reports which token the agent uses, whether that token has the access
 // described by q, and why.
 func (a ACL) Explain(ctx context.Context, q Question) (e apitypes.Explanation, err error) {
-	query := url.Values{"resource": {q.Resource}, "access": {q.Access}, "name": {q.Name}, "as": {q.As}}
-	maps.DeleteFunc(query, func(_ string, v []string) bool { return v[0] == "" })
-	_, err = a.c.get(ctx, aclPath+"explain", query, &e)
-	return e, err
+	query := params{}.with("resource", q.Resource).with("access", q.Access).with("name", q.Name).with("as", q.As)
+	return get[apitypes.Explanation](ctx, a.c, aclPath+"explain", query)
 }
 
 // Replication returns the status of ACL replication from the primary datacenter.
 func (a ACL) Replication(ctx context.Context) (s ReplicationStatus, err error) {
-	_, err = a.c.get(ctx, aclPath+"replication", nil, &s)
-	return s, err
+	return get[ReplicationStatus](ctx, a.c, aclPath+"replication", nil)
 }

@@ -191,28 +191,23 @@ func (e *Error) Error() string {
 
 // IsNotFound reports whether err is an *Error with status 404 Not Found.
 func IsNotFound(err error) bool {
-	var e *Error
-	return errors.As(err, &e) && e.Status == http.StatusNotFound
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Status == http.StatusNotFound
 }
 
-// request describes one HTTP request.
-type request struct {
-	method string
-	path   string // not escaped
-	query  url.Values
-	body   []byte
-}
-
-// open sends a request. The caller must close the response body.
-func (c *Client) open(ctx context.Context, method, path string, query url.Values, body io.Reader) (*http.Response, error) {
-	if c.dc != "" && !query.Has("dc") {
-		query = withParam(query, "dc", c.dc)
+// open sends a request for path, which is not escaped. The caller must close the
+// response body.
+func (c *Client) open(ctx context.Context, method, path string, query params, body io.Reader) (*http.Response, error) {
+	values := url.Values{}
+	maps.Copy(values, query)
+	if c.dc != "" && !values.Has("dc") {
+		values.Set("dc", c.dc)
 	}
-	if c.stale && method == "GET" && !query.Has("consistent") {
-		query = withParam(query, "stale", "")
+	if c.stale && method == "GET" && !values.Has("consistent") {
+		values.Set("stale", "")
 	}
 	u := c.base
-	u.Path, u.RawQuery = u.Path+path, query.Encode()
+	u.Path, u.RawQuery = u.Path+path, values.Encode()
 	u.RawPath = strings.ReplaceAll(u.EscapedPath(), "//", "/%2F") // escaped so that the agent does not collapse "//"
 	// Proxies and redirects resolve "." and "..", so a name could select another endpoint.
 	// Escaping the slashes prevents that, except in a gateway that rewrites the path.
@@ -230,18 +225,18 @@ func (c *Client) open(ctx context.Context, method, path string, query url.Values
 	return c.http.Do(r)
 }
 
-// withParam returns a copy of query, which may be nil, with one parameter set.
-func withParam(query url.Values, name, value string) url.Values {
-	out := url.Values{}
-	maps.Copy(out, query)
-	out.Set(name, value)
-	return out
-}
-
-// do sends a request and returns the full response body. If the status is not 200, it
-// returns an *Error along with the headers.
-func (c *Client) do(ctx context.Context, req request) ([]byte, http.Header, error) {
-	resp, err := c.open(ctx, req.method, req.path, req.query, bytes.NewReader(req.body))
+// do sends a request and returns the full response body. in is the request body: nil for
+// none, a []byte that is sent as is, or a value that is sent as JSON. If the status is not
+// 200, do returns an *Error along with the headers.
+func (c *Client) do(ctx context.Context, method, path string, query params, in any) ([]byte, http.Header, error) {
+	body, isRaw := in.([]byte)
+	if in != nil && !isRaw {
+		var err error
+		if body, err = json.Marshal(in); err != nil {
+			return nil, nil, fmt.Errorf("%s %s: encode the request: %w", method, path, err)
+		}
+	}
+	resp, err := c.open(ctx, method, path, query, bytes.NewReader(body))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -249,13 +244,13 @@ func (c *Client) do(ctx context.Context, req request) ([]byte, http.Header, erro
 	b, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseSize+1))
 	switch {
 	case err != nil:
-		return nil, nil, fmt.Errorf("%s %s: read response: %w", req.method, req.path, err)
+		return nil, nil, fmt.Errorf("%s %s: read response: %w", method, path, err)
 	case len(b) > maxResponseSize:
-		return nil, nil, fmt.Errorf("%s %s: response exceeds %d bytes", req.method, req.path, maxResponseSize)
+		return nil, nil, fmt.Errorf("%s %s: response exceeds %d bytes", method, path, maxResponseSize)
 	case resp.StatusCode != http.StatusOK:
-		return nil, resp.Header, newError(req.method, req.path, resp, b)
-	case req.method != "GET" && len(b) > 0 && !json.Valid(b): // GET responses are validated when decoded
-		return nil, resp.Header, fmt.Errorf("%s %s: the request was not applied because the responder is not an agent: got %.200q", req.method, req.path, b)
+		return nil, resp.Header, newError(method, path, resp, b)
+	case method != "GET" && len(b) > 0 && !json.Valid(b): // GET responses are validated when decoded
+		return nil, resp.Header, fmt.Errorf("%s %s: the request was not applied because the responder is not an agent: got %.200q", method, path, b)
 	}
 	return b, resp.Header, nil
 }
@@ -269,51 +264,34 @@ func newError(method, path string, resp *http.Response, body []byte) *Error {
 	return e
 }
 
-// readError reads and closes the body of a non-200 response and returns the
-// corresponding *Error.
-func readError(method, path string, resp *http.Response) *Error {
+// stream sends a request without buffering either body in memory. If the status is not
+// 200, it returns an *Error. Otherwise, the caller must close the response body.
+func (c *Client) stream(ctx context.Context, method, path string, query params, in io.Reader) (*http.Response, error) {
+	resp, err := c.open(ctx, method, path, query, in)
+	if err != nil || resp.StatusCode == http.StatusOK {
+		return resp, err
+	}
 	defer resp.Body.Close()
 	b, _ := io.ReadAll(io.LimitReader(resp.Body, 4096))
-	return newError(method, path, resp, b)
+	return nil, newError(method, path, resp, b)
 }
 
-// get sends a GET request and decodes the JSON response into v.
-func (c *Client) get(ctx context.Context, path string, query url.Values, v any) (http.Header, error) {
-	b, h, err := c.do(ctx, request{method: "GET", path: path, query: query})
+// download sends a GET request and copies the response body to w.
+func (c *Client) download(ctx context.Context, path string, query params, w io.Writer) error {
+	resp, err := c.stream(ctx, "GET", path, query, nil)
 	if err != nil {
-		return h, err
+		return err
 	}
-	if err := json.Unmarshal(b, v); err != nil {
-		return h, fmt.Errorf("GET %s: decode response: %w", path, err)
+	defer resp.Body.Close()
+	if _, err := io.Copy(w, resp.Body); err != nil {
+		return fmt.Errorf("GET %s: read response: %w", path, err)
 	}
-	return h, nil
+	return nil
 }
 
-// put sends v as JSON, or no body if v is nil. It discards the response body.
-func (c *Client) put(ctx context.Context, path string, query url.Values, v any) error {
-	_, err := c.send(ctx, "PUT", path, query, v, nil)
-	return err
-}
-
-// putExpectingBody is like put but treats an empty response body as an error. Agents of
-// the first release sent an empty body when they could not complete a request.
-func (c *Client) putExpectingBody(ctx context.Context, path string, v any) error {
-	var resp json.RawMessage
-	_, err := c.send(ctx, "PUT", path, nil, v, &resp)
-	return err
-}
-
-// send sends v as JSON, or no body if v is nil. If out is not nil, it decodes the
-// response into out.
-func (c *Client) send(ctx context.Context, method, path string, query url.Values, v, out any) (http.Header, error) {
-	var body []byte
-	var err error
-	if v != nil {
-		if body, err = json.Marshal(v); err != nil {
-			return nil, fmt.Errorf("%s %s: encode the request: %w", method, path, err)
-		}
-	}
-	b, h, err := c.do(ctx, request{method, path, query, body})
+// send is like do, but decodes the JSON response into out, or discards it if out is nil.
+func (c *Client) send(ctx context.Context, method, path string, query params, in, out any) (http.Header, error) {
+	b, h, err := c.do(ctx, method, path, query, in)
 	if err != nil || out == nil {
 		return h, err
 	}
@@ -321,4 +299,32 @@ func (c *Client) send(ctx context.Context, method, path string, query url.Values
 		return h, fmt.Errorf("%s %s: decode response: %w", method, path, err)
 	}
 	return h, nil
+}
+
+// get sends a GET request and returns the decoded response.
+func get[T any](ctx context.Context, c *Client, path string, query params) (result T, err error) {
+	_, err = c.send(ctx, "GET", path, query, nil, &result)
+	return result, err
+}
+
+// put sends a PUT request and discards the response body.
+func (c *Client) put(ctx context.Context, path string, query params, in any) error {
+	_, _, err := c.do(ctx, "PUT", path, query, in)
+	return err
+}
+
+// putExpectingBody is like put but treats an empty response body as an error. Agents of
+// the first release sent an empty body when they could not complete a request.
+func (c *Client) putExpectingBody(ctx context.Context, path string, in any) error {
+	_, err := c.send(ctx, "PUT", path, nil, in, new(json.RawMessage))
+	return err
+}
+
+// acceptStatus decodes the response into out if err is an *Error with the given status
+// and a JSON object as its body. It returns any other err unchanged.
+func acceptStatus(err error, status int, out any) error {
+	if e, ok := errors.AsType[*Error](err); ok && e.Status == status && strings.HasPrefix(e.Message, "{") {
+		return json.Unmarshal([]byte(e.Message), out)
+	}
+	return err
 }

@@ -11,19 +11,17 @@ type Coordinate struct{ c *Client }
 
 // Nodes returns the coordinates of the datacenter's nodes, sorted by name.
 func (c Coordinate) Nodes(ctx context.Context) (list []apitypes.Coordinate, err error) {
-	_, err = c.c.get(ctx, "/v1/coordinate/nodes", nil, &list)
-	return list, err
+	return get[[]apitypes.Coordinate](ctx, c.c, "/v1/coordinate/nodes", nil)
 }
 
 // Datacenters returns the coordinates of the servers of all datacenters.
 func (c Coordinate) Datacenters(ctx context.Context) (list []apitypes.DatacenterCoordinates, err error) {
-	_, err = c.c.get(ctx, "/v1/coordinate/datacenters", nil, &list)
-	return list, err
+	return get[[]apitypes.DatacenterCoordinates](ctx, c.c, "/v1/coordinate/datacenters", nil)
 }
 
 // Node returns the coordinate of a node, or an empty list if it has none.
 func (c Coordinate) Node(ctx context.Context, node string) (list []apitypes.Coordinate, err error) {
-	if _, err = c.c.get(ctx, "/v1/coordinate/node/"+node, nil, &list); IsNotFound(err) {
+	if list, err = get[[]apitypes.Coordinate](ctx, c.c, "/v1/coordinate/node/"+node, nil); IsNotFound(err) {
 		err = nil
 	}
 	return list, err

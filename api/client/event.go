@@ -2,9 +2,6 @@ package client
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
-	"net/url"
 
 	"praetor/internal/apitypes"
 )
@@ -15,19 +12,10 @@ type Event struct{ c *Client }
 // Fire broadcasts an event and returns its ID. It uses the name, payload and filters of
 // e. Only agents that match the filters accept the event.
 func (ev Event) Fire(ctx context.Context, e apitypes.UserEvent) (id string, err error) {
-	v := url.Values{}
-	for name, filter := range map[string]string{"node": e.NodeFilter, "service": e.ServiceFilter, "tag": e.TagFilter} {
-		if filter != "" {
-			v.Set(name, filter)
-		}
-	}
-	b, _, err := ev.c.do(ctx, request{"PUT", "/v1/event/fire/" + e.Name, v, e.Payload})
-	if err != nil {
-		return "", err
-	}
+	query := params{}.with("node", e.NodeFilter).with("service", e.ServiceFilter).with("tag", e.TagFilter)
 	var fired apitypes.UserEvent
-	if err := json.Unmarshal(b, &fired); err != nil {
-		return "", fmt.Errorf("PUT /v1/event/fire/%s: decode response: %w", e.Name, err)
+	if _, err := ev.c.send(ctx, "PUT", "/v1/event/fire/"+e.Name, query, e.Payload, &fired); err != nil {
+		return "", err
 	}
 	return fired.ID, nil
 }
@@ -36,10 +24,5 @@ func (ev Event) Fire(ctx context.Context, e apitypes.UserEvent) (id string, err 
 // name is not empty, only events with that name are returned. If o.Index is set, List
 // blocks until another event arrives.
 func (ev Event) List(ctx context.Context, name string, o QueryOptions) (list []apitypes.UserEvent, meta QueryMeta, err error) {
-	v := o.values()
-	if name != "" {
-		v.Set("name", name)
-	}
-	h, err := ev.c.get(ctx, "/v1/event/list", v, &list)
-	return list, parseQueryMeta(h), err
+	return getWithMeta[[]apitypes.UserEvent](ctx, ev.c, "/v1/event/list", o.params().with("name", name))
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"slices"
 
 	"praetor/internal/apitypes"
 )
@@ -11,23 +12,18 @@ type Health struct{ c *Client }
 
 // Node returns all checks on a node.
 func (h Health) Node(ctx context.Context, name string, o QueryOptions) ([]apitypes.Check, QueryMeta, error) {
-	return h.checks(ctx, "/v1/health/node/"+name, o)
+	return getWithMeta[[]apitypes.Check](ctx, h.c, "/v1/health/node/"+name, o.params())
 }
 
 // Checks returns the checks of a service's instances.
 func (h Health) Checks(ctx context.Context, service string, o QueryOptions) ([]apitypes.Check, QueryMeta, error) {
-	return h.checks(ctx, "/v1/health/checks/"+service, o)
+	return getWithMeta[[]apitypes.Check](ctx, h.c, "/v1/health/checks/"+service, o.params())
 }
 
 // State returns the checks with a status: "passing", "warning", "critical" or
 // "any".
 func (h Health) State(ctx context.Context, state string, o QueryOptions) ([]apitypes.Check, QueryMeta, error) {
-	return h.checks(ctx, "/v1/health/state/"+state, o)
-}
-
-func (h Health) checks(ctx context.Context, path string, o QueryOptions) (list []apitypes.Check, meta QueryMeta, err error) {
-	header, err := h.c.get(ctx, path, o.values(), &list)
-	return list, parseQueryMeta(header), err
+	return getWithMeta[[]apitypes.Check](ctx, h.c, "/v1/health/state/"+state, o.params())
 }
 
 // Service returns the instances of a service that have the given tag, along with their
@@ -40,17 +36,9 @@ func (h Health) Service(ctx context.Context, name, tag string, passingOnly bool,
 // ServiceWithTags is like Service but returns the instances that have all the given
 // tags.
 func (h Health) ServiceWithTags(ctx context.Context, name string, tags []string, passingOnly bool, o QueryOptions) (list []apitypes.ServiceEntry, meta QueryMeta, err error) {
-	v := o.values()
-	for _, tag := range tags {
-		if tag != "" {
-			v.Add("tag", tag)
-		}
-	}
-	if passingOnly {
-		v.Set("passing", "")
-	}
-	header, err := h.c.get(ctx, "/v1/health/service/"+name, v, &list)
-	return list, parseQueryMeta(header), err
+	query := o.params().flag("passing", passingOnly)
+	query["tag"] = slices.DeleteFunc(slices.Clone(tags), func(tag string) bool { return tag == "" })
+	return getWithMeta[[]apitypes.ServiceEntry](ctx, h.c, "/v1/health/service/"+name, query)
 }
 
 // Status reads the addresses of the servers.
@@ -58,12 +46,10 @@ type Status struct{ c *Client }
 
 // Leader returns the leader's address, or "" if there is no leader.
 func (s Status) Leader(ctx context.Context) (addr string, err error) {
-	_, err = s.c.get(ctx, "/v1/status/leader", nil, &addr)
-	return addr, err
+	return get[string](ctx, s.c, "/v1/status/leader", nil)
 }
 
 // Peers returns the addresses of the servers in the Raft configuration.
 func (s Status) Peers(ctx context.Context) (addrs []string, err error) {
-	_, err = s.c.get(ctx, "/v1/status/peers", nil, &addrs)
-	return addrs, err
+	return get[[]string](ctx, s.c, "/v1/status/peers", nil)
 }

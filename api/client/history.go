@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"net/url"
 	"strconv"
 	"time"
 
@@ -38,52 +37,38 @@ type HistoryOptions struct {
 	Since time.Duration // maximum age of a record; 0 means any age
 }
 
-func (o HistoryOptions) values() url.Values {
-	v := o.QueryOptions.values()
-	if o.Limit != 0 {
-		v.Set("limit", strconv.Itoa(o.Limit))
-	}
-	if o.Since != 0 {
-		v.Set("since", o.Since.String())
-	}
-	return v
-}
-
-func readHistory[T any](ctx context.Context, c *Client, path string, v url.Values) (result T, _ QueryMeta, _ error) {
-	h, err := c.get(ctx, historyPath+path, v, &result)
-	return result, parseQueryMeta(h), err
+func (o HistoryOptions) params() params {
+	return o.QueryOptions.params().with("limit", o.Limit).with("since", o.Since)
 }
 
 // Health returns the events of all nodes and services.
 func (h History) Health(ctx context.Context, o HistoryOptions) (HealthHistory, QueryMeta, error) {
-	return readHistory[HealthHistory](ctx, h.c, "health", o.values())
+	return getWithMeta[HealthHistory](ctx, h.c, historyPath+"health", o.params())
 }
 
 // Service returns the events of a service's instances and of the nodes that they run on.
 func (h History) Service(ctx context.Context, name string, o HistoryOptions) (HealthHistory, QueryMeta, error) {
-	return readHistory[HealthHistory](ctx, h.c, "service/"+name, o.values())
+	return getWithMeta[HealthHistory](ctx, h.c, historyPath+"service/"+name, o.params())
 }
 
 // Node returns the events of a node and its services.
 func (h History) Node(ctx context.Context, name string, o HistoryOptions) (HealthHistory, QueryMeta, error) {
-	return readHistory[HealthHistory](ctx, h.c, "node/"+name, o.values())
+	return getWithMeta[HealthHistory](ctx, h.c, historyPath+"node/"+name, o.params())
 }
 
 // Key returns the versions of a key.
 func (h History) Key(ctx context.Context, key string, o HistoryOptions) (KeyHistory, QueryMeta, error) {
-	return readHistory[KeyHistory](ctx, h.c, "kv/"+key, o.values())
+	return getWithMeta[KeyHistory](ctx, h.c, historyPath+"kv/"+key, o.params())
 }
 
 // Tree returns the versions of all keys that start with prefix.
 func (h History) Tree(ctx context.Context, prefix string, o HistoryOptions) (KeyHistory, QueryMeta, error) {
-	v := o.values()
-	v.Set("recurse", "")
-	return readHistory[KeyHistory](ctx, h.c, "kv/"+prefix, v)
+	return getWithMeta[KeyHistory](ctx, h.c, historyPath+"kv/"+prefix, o.params().flag("recurse", true))
 }
 
 // Tracked returns the tracked prefixes, sorted.
 func (h History) Tracked(ctx context.Context, o QueryOptions) ([]TrackedPrefix, QueryMeta, error) {
-	return readHistory[[]TrackedPrefix](ctx, h.c, "tracked", o.values())
+	return getWithMeta[[]TrackedPrefix](ctx, h.c, historyPath+"tracked", o.params())
 }
 
 // Track starts recording the changes of the keys that start with prefix. An empty prefix
@@ -107,10 +92,10 @@ func (h History) PurgeTree(ctx context.Context, prefix string) error {
 	if prefix == "" {
 		return errors.New("purge history by prefix: the prefix is empty and would match every key")
 	}
-	return h.write(ctx, "DELETE", "kv/"+prefix, url.Values{"recurse": {""}})
+	return h.write(ctx, "DELETE", "kv/"+prefix, params{"recurse": {""}})
 }
 
-func (h History) write(ctx context.Context, method, path string, v url.Values) error {
+func (h History) write(ctx context.Context, method, path string, v params) error {
 	var ok bool // decoding it rejects a response that did not come from an agent
 	_, err := h.c.send(ctx, method, historyPath+path, v, nil, &ok)
 	return err
@@ -126,16 +111,8 @@ type RevertOptions struct {
 
 // Revert atomically restores a key, or all keys under a prefix, to an earlier state.
 func (h History) Revert(ctx context.Context, key string, o RevertOptions) (r Revert, err error) {
-	v := url.Values{"to": {strconv.FormatUint(o.To, 10)}}
-	if o.Recurse {
-		v.Set("recurse", "")
-	}
-	if o.CAS != 0 {
-		v.Set("cas", strconv.FormatUint(o.CAS, 10))
-	}
-	if o.DryRun {
-		v.Set("dry-run", "")
-	}
-	_, err = h.c.send(ctx, "PUT", historyPath+"revert/"+key, v, nil, &r)
+	query := params{"to": {strconv.FormatUint(o.To, 10)}}.with("cas", o.CAS)
+	query.flag("recurse", o.Recurse).flag("dry-run", o.DryRun)
+	_, err = h.c.send(ctx, "PUT", historyPath+"revert/"+key, query, nil, &r)
 	return r, err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,15 +17,7 @@ type KV struct{ c *Client }
 
 // Get returns the entry of a key, or nil if the key does not exist.
 func (k KV) Get(ctx context.Context, key string, o QueryOptions) (*kv.Entry, QueryMeta, error) {
-	var list []kv.Entry
-	h, err := k.c.get(ctx, "/v1/kv/"+key, o.values(), &list)
-	if IsNotFound(err) {
-		err = nil
-	}
-	if err != nil || len(list) == 0 {
-		return nil, parseQueryMeta(h), err
-	}
-	return &list[0], parseQueryMeta(h), nil
+	return getOne[kv.Entry](ctx, k.c, "/v1/kv/"+key, o.params())
 }
 
 // List returns the entries whose keys begin with prefix, sorted by key.
@@ -58,38 +49,26 @@ type Page[T any] struct {
 
 // ListPage is like List, but returns one page of the entries.
 func (k KV) ListPage(ctx context.Context, prefix string, p PageOptions, o QueryOptions) (Page[kv.Entry], QueryMeta, error) {
-	v := o.values()
-	v.Set("recurse", "")
-	return readPage(ctx, k.c, prefix, v, p, func(e kv.Entry) string { return e.Key })
+	return readPage(ctx, k.c, prefix, o.params().flag("recurse", true), p, func(e kv.Entry) string { return e.Key })
 }
 
 // KeysPage is like Keys, but returns one page of the names.
 func (k KV) KeysPage(ctx context.Context, prefix, separator string, p PageOptions, o QueryOptions) (Page[string], QueryMeta, error) {
-	v := o.values()
-	v.Set("keys", "")
-	if separator != "" {
-		v.Set("separator", separator)
-	}
+	v := o.params().flag("keys", true).with("separator", separator)
 	return readPage(ctx, k.c, prefix, v, p, func(name string) string { return name })
 }
 
 // readPage requests a page of the listing that v describes. A server that does not
 // support paging sends the whole listing, so readPage then selects the page itself.
-func readPage[T any](ctx context.Context, c *Client, prefix string, v url.Values, p PageOptions, nameOf func(T) string) (Page[T], QueryMeta, error) {
+func readPage[T any](ctx context.Context, c *Client, prefix string, v params, p PageOptions, nameOf func(T) string) (Page[T], QueryMeta, error) {
 	if p.Limit < 0 {
 		return Page[T]{}, QueryMeta{}, fmt.Errorf("list keys under %q: the limit is %d, but must not be negative", prefix, p.Limit)
 	}
 	if p.After != "" && !strings.HasPrefix(p.After, prefix) {
 		return Page[T]{}, QueryMeta{}, fmt.Errorf("list keys under %q: cannot start after %q, which does not begin with the prefix", prefix, p.After)
 	}
-	if p.Limit > 0 {
-		v.Set("limit", strconv.Itoa(p.Limit))
-	}
-	if p.After != "" {
-		v.Set("after", p.After)
-	}
 	var page Page[T]
-	h, err := c.get(ctx, "/v1/kv/"+prefix, v, &page.Items)
+	h, err := c.send(ctx, "GET", "/v1/kv/"+prefix, v.with("limit", p.Limit).with("after", p.After), nil, &page.Items)
 	if err != nil && !IsNotFound(err) {
 		return Page[T]{}, parseQueryMeta(h), err
 	}
@@ -123,16 +102,12 @@ type DeletedKey struct {
 // since then, the result has Complete set to false and contains all keys. Combined with
 // Watch, Changes lets a program maintain a local copy of the keys cheaply.
 func (k KV) Changes(ctx context.Context, prefix string, o QueryOptions) (ch Changes, meta QueryMeta, err error) {
-	v := o.values()
-	v.Set("recurse", "")
-	v.Set("changes", "")
-	h, err := k.c.get(ctx, "/v1/kv/"+prefix, v, &ch)
-	return ch, parseQueryMeta(h), err
+	return getWithMeta[Changes](ctx, k.c, "/v1/kv/"+prefix, o.params().flag("recurse", true).flag("changes", true))
 }
 
 // Put writes a key. flags is an opaque value for the caller's own use.
 func (k KV) Put(ctx context.Context, key string, value []byte, flags uint64) error {
-	_, err := k.write(ctx, "PUT", key, flagsParam(flags), value)
+	_, err := k.write(ctx, "PUT", key, params{}.with("flags", flags), value)
 	return err
 }
 
@@ -140,9 +115,7 @@ func (k KV) Put(ctx context.Context, key string, value []byte, flags uint64) err
 // If e.ModifyIndex is 0, the key must not exist. CAS reports whether the write was
 // applied.
 func (k KV) CAS(ctx context.Context, e kv.Entry) (bool, error) {
-	v := flagsParam(e.Flags)
-	v.Set("cas", strconv.FormatUint(e.ModifyIndex, 10))
-	return k.write(ctx, "PUT", e.Key, v, e.Value)
+	return k.write(ctx, "PUT", e.Key, casParams(e.ModifyIndex).with("flags", e.Flags), e.Value)
 }
 
 // Delete removes a key, if it exists.
@@ -154,7 +127,7 @@ func (k KV) Delete(ctx context.Context, key string) error {
 // DeleteCAS removes a key if its ModifyIndex is index, and reports whether it
 // did.
 func (k KV) DeleteCAS(ctx context.Context, key string, index uint64) (bool, error) {
-	return k.write(ctx, "DELETE", key, url.Values{"cas": {strconv.FormatUint(index, 10)}}, nil)
+	return k.write(ctx, "DELETE", key, casParams(index), nil)
 }
 
 // DeleteTree removes every key that starts with prefix. An empty prefix is an error
@@ -163,13 +136,13 @@ func (k KV) DeleteTree(ctx context.Context, prefix string) error {
 	if prefix == "" {
 		return errors.New("delete keys by prefix: the prefix is empty and would match every key")
 	}
-	_, err := k.write(ctx, "DELETE", prefix, url.Values{"recurse": {""}}, nil)
+	_, err := k.write(ctx, "DELETE", prefix, params{"recurse": {""}}, nil)
 	return err
 }
 
 // DeleteAll removes all keys.
 func (k KV) DeleteAll(ctx context.Context) error {
-	_, err := k.write(ctx, "DELETE", "", url.Values{"recurse": {""}}, nil)
+	_, err := k.write(ctx, "DELETE", "", params{"recurse": {""}}, nil)
 	return err
 }
 
@@ -177,21 +150,17 @@ func (k KV) DeleteAll(ctx context.Context) error {
 // reports whether it succeeded. It returns false if another session holds the lock or a
 // lock-delay is still in effect. The current holder may acquire the lock again.
 func (k KV) Acquire(ctx context.Context, e kv.Entry) (bool, error) {
-	v := flagsParam(e.Flags)
-	v.Set("acquire", e.Session)
-	return k.write(ctx, "PUT", e.Key, v, e.Value)
+	return k.write(ctx, "PUT", e.Key, params{"acquire": {e.Session}}.with("flags", e.Flags), e.Value)
 }
 
 // Release writes the value and flags of e and releases the key's lock, if the
 // session e.Session holds it. It reports whether it did.
 func (k KV) Release(ctx context.Context, e kv.Entry) (bool, error) {
-	v := flagsParam(e.Flags)
-	v.Set("release", e.Session)
-	return k.write(ctx, "PUT", e.Key, v, e.Value)
+	return k.write(ctx, "PUT", e.Key, params{"release": {e.Session}}.with("flags", e.Flags), e.Value)
 }
 
-func (k KV) write(ctx context.Context, method, key string, v url.Values, body []byte) (bool, error) {
-	b, _, err := k.c.do(ctx, request{method, "/v1/kv/" + key, v, body})
+func (k KV) write(ctx context.Context, method, key string, v params, body []byte) (bool, error) {
+	b, _, err := k.c.do(ctx, method, "/v1/kv/"+key, v, body)
 	if err != nil {
 		return false, err
 	}
@@ -204,10 +173,5 @@ func (k KV) write(ctx context.Context, method, key string, v url.Values, body []
 	return false, fmt.Errorf("%s /v1/kv/%s: expected true or false, got %.40q", method, key, b)
 }
 
-func flagsParam(flags uint64) url.Values {
-	v := url.Values{}
-	if flags != 0 {
-		v.Set("flags", strconv.FormatUint(flags, 10))
-	}
-	return v
-}
+// casParams makes a write conditional on a ModifyIndex, which may be 0.
+func casParams(index uint64) params { return params{"cas": {strconv.FormatUint(index, 10)}} }

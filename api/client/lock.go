@@ -119,8 +119,7 @@ func (l *Lock) Context() context.Context { return l.ctx }
 // have held the lock while the caller was still working. Unlock retries each step for
 // up to 10 seconds if the cluster fails, for example during a leader election.
 func (l *Lock) Unlock(ctx context.Context) error {
-	var lost *LostError
-	if errors.As(context.Cause(l.ctx), &lost) {
+	if lost, ok := errors.AsType[*LostError](context.Cause(l.ctx)); ok {
 		l.abandon(ctx)
 		return lost
 	}

@@ -31,36 +31,22 @@ func (q Query) Delete(ctx context.Context, id string) error {
 
 // Get returns the query with this ID, or nil if it does not exist.
 func (q Query) Get(ctx context.Context, id string, o QueryOptions) (*catalog.Query, QueryMeta, error) {
-	list, meta, err := q.list(ctx, "/v1/query/"+id, o)
-	if IsNotFound(err) || err == nil && len(list) == 0 {
-		return nil, meta, nil
-	}
-	if err != nil {
-		return nil, meta, err
-	}
-	return &list[0], meta, nil
+	return getOne[catalog.Query](ctx, q.c, "/v1/query/"+id, o.params())
 }
 
 // List returns all queries.
 func (q Query) List(ctx context.Context, o QueryOptions) ([]catalog.Query, QueryMeta, error) {
-	return q.list(ctx, "/v1/query", o)
-}
-
-func (q Query) list(ctx context.Context, path string, o QueryOptions) (list []catalog.Query, meta QueryMeta, err error) {
-	h, err := q.c.get(ctx, path, o.values(), &list)
-	return list, parseQueryMeta(h), err
+	return getWithMeta[[]catalog.Query](ctx, q.c, "/v1/query", o.params())
 }
 
 // Execute runs the query with the given ID or name and returns the result. If the query
 // does not exist, the error satisfies IsNotFound.
 func (q Query) Execute(ctx context.Context, idOrName string, o QueryOptions) (result apitypes.QueryExecution, meta QueryMeta, err error) {
-	h, err := q.c.get(ctx, "/v1/query/"+idOrName+"/execute", o.values(), &result)
-	return result, parseQueryMeta(h), err
+	return getWithMeta[apitypes.QueryExecution](ctx, q.c, "/v1/query/"+idOrName+"/execute", o.params())
 }
 
 // Explain returns the query that Execute would run, with any template expanded.
 func (q Query) Explain(ctx context.Context, idOrName string) (*catalog.Query, error) {
-	var x apitypes.QueryExplanation
-	_, err := q.c.get(ctx, "/v1/query/"+idOrName+"/explain", nil, &x)
+	x, err := get[apitypes.QueryExplanation](ctx, q.c, "/v1/query/"+idOrName+"/explain", nil)
 	return x.Query, err
 }

@@ -1,9 +1,11 @@
 package client
 
 import (
+	"context"
+	"fmt"
 	"maps"
 	"net/http"
-	"net/url"
+	"reflect"
 	"slices"
 	"strconv"
 	"time"
@@ -40,28 +42,50 @@ type QueryMeta struct {
 	Filtered    bool          // ACLs hid some results; never reported to a request without a token
 }
 
-// values returns the options as query parameters.
-func (o QueryOptions) values() url.Values {
-	v := url.Values{}
-	if o.Index > 0 {
-		v.Set("index", strconv.FormatUint(o.Index, 10))
+// params holds the query parameters of a request. Its methods modify and return it.
+type params map[string][]string
+
+// with sets a parameter, unless value is the zero value of its type.
+func (p params) with(name string, value any) params {
+	if !reflect.ValueOf(value).IsZero() {
+		p[name] = []string{fmt.Sprint(value)}
 	}
-	if o.Wait > 0 {
-		v.Set("wait", o.Wait.String())
+	return p
+}
+
+// flag sets a parameter without a value if on is true.
+func (p params) flag(name string, on bool) params {
+	if on {
+		p[name] = []string{""}
 	}
-	if o.Consistency != Default {
-		v.Set(string(o.Consistency), "")
-	}
-	if o.Near != "" {
-		v.Set("near", o.Near)
-	}
-	if o.Filter != "" {
-		v.Set("filter", o.Filter)
-	}
+	return p
+}
+
+func (o QueryOptions) params() params {
+	p := params{}.with("index", o.Index).with("wait", max(o.Wait, 0)).with("near", o.Near).with("filter", o.Filter)
 	for _, k := range slices.Sorted(maps.Keys(o.NodeMeta)) {
-		v.Add("node-meta", k+":"+o.NodeMeta[k])
+		p["node-meta"] = append(p["node-meta"], k+":"+o.NodeMeta[k])
 	}
-	return v
+	return p.flag(string(o.Consistency), o.Consistency != Default)
+}
+
+// getWithMeta is like get, but also returns the freshness of the result.
+func getWithMeta[T any](ctx context.Context, c *Client, path string, query params) (result T, _ QueryMeta, _ error) {
+	h, err := c.send(ctx, "GET", path, query, nil, &result)
+	return result, parseQueryMeta(h), err
+}
+
+// getOne is like getWithMeta for an endpoint that responds with a list of one element,
+// or with status 404 if there is none.
+func getOne[T any](ctx context.Context, c *Client, path string, query params) (*T, QueryMeta, error) {
+	list, meta, err := getWithMeta[[]T](ctx, c, path, query)
+	if IsNotFound(err) {
+		err = nil
+	}
+	if err != nil || len(list) == 0 {
+		return nil, meta, err
+	}
+	return &list[0], meta, nil
 }
 
 // parseQueryMeta extracts a QueryMeta from response headers. Missing or malformed

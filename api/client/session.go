@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"net/url"
 	"time"
 
 	"praetor/internal/apitypes"
@@ -94,7 +93,7 @@ func (s Session) Renew(ctx context.Context, id string) error {
 
 // Info returns the session with this ID, or nil if it does not exist.
 func (s Session) Info(ctx context.Context, id string, o QueryOptions) (*SessionEntry, QueryMeta, error) {
-	list, meta, err := s.list(ctx, "/v1/session/info/"+id, o.values())
+	list, meta, err := getWithMeta[[]SessionEntry](ctx, s.c, "/v1/session/info/"+id, o.params())
 	if err != nil || len(list) == 0 {
 		return nil, meta, err
 	}
@@ -103,15 +102,10 @@ func (s Session) Info(ctx context.Context, id string, o QueryOptions) (*SessionE
 
 // Node returns the sessions of a node.
 func (s Session) Node(ctx context.Context, node string, o QueryOptions) ([]SessionEntry, QueryMeta, error) {
-	return s.list(ctx, "/v1/session/node/"+node, o.values())
+	return getWithMeta[[]SessionEntry](ctx, s.c, "/v1/session/node/"+node, o.params())
 }
 
 // List returns all sessions.
 func (s Session) List(ctx context.Context, o QueryOptions) ([]SessionEntry, QueryMeta, error) {
-	return s.list(ctx, "/v1/session/list", o.values())
-}
-
-func (s Session) list(ctx context.Context, path string, v url.Values) (list []SessionEntry, meta QueryMeta, err error) {
-	h, err := s.c.get(ctx, path, v, &list)
-	return list, parseQueryMeta(h), err
+	return getWithMeta[[]SessionEntry](ctx, s.c, "/v1/session/list", o.params())
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"strconv"
 
 	"praetor/internal/header"
@@ -15,30 +13,19 @@ import (
 // for the format.
 type Snapshot struct{ c *Client }
 
+const snapshotPath = "/v1/snapshot"
+
 // Save writes an archive of the cluster state to w. If stale is true, any server may
 // respond with its local state, so no leader is required. After an error, w may contain
 // a partial archive. Verify an archive with archive.Read before relying on it.
 func (s Snapshot) Save(ctx context.Context, stale bool, w io.Writer) error {
-	return s.save(ctx, flagQuery("stale", stale), w)
+	return s.c.download(ctx, snapshotPath, params{}.flag("stale", stale), w)
 }
 
 // SaveWithoutHistory is like Save but leaves out health and key history, so that a
 // release without history can restore the archive.
 func (s Snapshot) SaveWithoutHistory(ctx context.Context, stale bool, w io.Writer) error {
-	return s.save(ctx, url.Values{"no-history": {""}, "stale": {strconv.FormatBool(stale)}}, w)
-}
-
-func (s Snapshot) save(ctx context.Context, query url.Values, w io.Writer) error {
-	const path = "/v1/snapshot"
-	resp, err := s.stream(ctx, "GET", path, query, nil)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if _, err := io.Copy(w, resp.Body); err != nil {
-		return fmt.Errorf("GET %s: read response: %w", path, err)
-	}
-	return nil
+	return s.c.download(ctx, snapshotPath, params{"no-history": {""}, "stale": {strconv.FormatBool(stale)}}, w)
 }
 
 // Restore replaces the cluster state with an archive created by Save. Anything not in
@@ -53,15 +40,14 @@ func (s Snapshot) Restore(ctx context.Context, r io.Reader) error {
 // RestoreWithReport is like Restore but also returns a note for each kind of data that
 // the restore skipped or retained from the current state.
 func (s Snapshot) RestoreWithReport(ctx context.Context, r io.Reader) (notes []string, err error) {
-	const path = "/v1/snapshot"
-	resp, err := s.stream(ctx, "PUT", path, nil, r)
+	resp, err := s.c.stream(ctx, "PUT", snapshotPath, nil, r)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
 	// An agent responds to a successful restore with an empty body.
 	if b, err := io.ReadAll(io.LimitReader(resp.Body, 200)); err != nil || len(b) > 0 {
-		return nil, fmt.Errorf("PUT %s: nothing was restored because the responder is not an agent: got %q", path, b)
+		return nil, fmt.Errorf("PUT %s: nothing was restored because the responder is not an agent: got %q", snapshotPath, b)
 	}
 	notes = parseWarnings(resp.Header)
 	if resp.Header.Get(header.RestoreNotes) == "" {
@@ -69,14 +55,4 @@ func (s Snapshot) RestoreWithReport(ctx context.Context, r io.Reader) (notes []s
 			"changed, and tokens may be missing. To avoid this, upgrade all servers before a restore")
 	}
 	return notes, nil
-}
-
-// stream sends a request without buffering either body in memory. The caller must close
-// the response body.
-func (s Snapshot) stream(ctx context.Context, method, path string, query url.Values, body io.Reader) (*http.Response, error) {
-	resp, err := s.c.open(ctx, method, path, query, body)
-	if err == nil && resp.StatusCode != http.StatusOK {
-		return nil, readError(method, path, resp)
-	}
-	return resp, err
 }

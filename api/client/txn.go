@@ -2,10 +2,7 @@ package client
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"net/http"
-	"strings"
 
 	"praetor/internal/apitypes"
 	"praetor/kv"
@@ -74,10 +71,7 @@ func (c *Client) Txn(ctx context.Context, ops ...TxnOp) (results []TxnResult, fa
 		Errors  []TxnError
 	}
 	_, err = c.send(ctx, "PUT", "/v1/txn", nil, ops, &out)
-	var apiErr *Error
 	// The agent reports a rolled-back transaction with status 409 and a JSON body.
-	if errors.As(err, &apiErr) && apiErr.Status == http.StatusConflict && strings.HasPrefix(apiErr.Message, "{") {
-		err = json.Unmarshal([]byte(apiErr.Message), &out)
-	}
+	err = acceptStatus(err, http.StatusConflict, &out)
 	return out.Results, out.Errors, err
 }
