@@ -119,6 +119,9 @@ var costlyPatterns = []string{
 	"(" + strings.Repeat("a", 100) + "){1000}", "(" + strings.Repeat("a", 3000) + "){1000}", strings.Repeat(`\pL`, 2000), strings.Repeat("(a?)", 2000),
 }
 
+// costlyNames holds long ends of paths.
+var costlyNames = []string{strings.Repeat("/", 60_000), strings.Repeat("a//", 20_000), strings.Repeat("a/", 30_000), strings.Repeat("%7f", 20_000)}
+
 // manyNames holds query strings with many unknown parameters.
 var manyNames = []string{strings.ReplaceAll(repeat(9000, "abc#"), ",", "&"), strings.ReplaceAll(repeat(250, "abcde#"), ",", "&")}
 
@@ -152,6 +155,11 @@ func TestEveryRouteBoundsItsCost(t *testing.T) {
 				for _, query := range costlyQueries(m) {
 					if sampled() {
 						sendAnonymously(t, w.api, m.Name, path+"?"+query, "")
+					}
+				}
+				for _, name := range costlyNames {
+					if sampled() {
+						sendAnonymously(t, w.api, m.Name, route.Path+name, "")
 					}
 				}
 				send := func(body string) *httptest.ResponseRecorder { return sendAnonymously(t, w.api, m.Name, path, body) }
@@ -196,6 +204,19 @@ func TestEmptyResponsesFromLargeStateAreCheap(t *testing.T) {
 			if rec := sendAnonymously(t, withoutACLs, "GET", "/v1/"+path+"?filter="+url.QueryEscape(expr), ""); rec.Code != 200 {
 				t.Error(rec.Code, rec.Body)
 			}
+		}
+	}
+}
+
+func TestLongPathsAreCheap(t *testing.T) {
+	w := newWorld()
+	tags := repeat(catalog.MaxTags, `"`+strings.Repeat("${name.full}", 40)+`"`)
+	if rec := w.send("", `POST query {"Template":{"Type":"name_prefix_match"},"Service":{"Service":"a","Tags":[`+tags+`]}}`); rec.Code != 200 {
+		t.Fatal(rec.Code, rec.Body)
+	}
+	for _, name := range append(costlyNames, strings.Repeat("a", catalog.MaxName)) {
+		for _, prefix := range []string{"/v1/", "/v1/query/", "/v1/kv/"} {
+			sendAnonymously(t, w.api, "GET", prefix+name+"/execute", "")
 		}
 	}
 }

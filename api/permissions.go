@@ -157,17 +157,20 @@ func (a *API) authorizeService(c *call, def ServiceDefinition) error {
 		return nil
 	}
 	reqs := append(a.localServiceRequests(cmp.Or(def.ID, def.Name), acl.Write), acl.Service.Write(def.Name))
-	for _, check := range def.Checks {
-		reqs = append(reqs, a.extraCheckRequests(check)...)
+	err := c.caller.Require(reqs...)
+	for i := 0; err == nil && i < len(def.Checks); i++ {
+		err = c.caller.Require(a.extraCheckRequests(def.Checks[i])...)
 	}
-	return c.caller.Require(reqs...)
+	return err
 }
 
 // extraCheckRequests returns the ACL requests that a check needs beyond write
 // permission on its own service. An alias check exposes another service's health, and a
 // check with a maintenance ID would block maintenance mode.
-func (a *API) extraCheckRequests(def CheckDefinition) []acl.Request {
-	reqs := a.localServiceRequests(def.AliasService, acl.Read)
+func (a *API) extraCheckRequests(def CheckDefinition) (reqs []acl.Request) {
+	if def.AliasService != "" {
+		reqs = a.localServiceRequests(def.AliasService, acl.Read)
+	}
 	if id := cmp.Or(def.ID, def.Name); id == "_node_maintenance" || strings.HasPrefix(id, "_service_maintenance:") {
 		reqs = append(reqs, acl.Node.Write(a.cfg.Access.Node))
 	}

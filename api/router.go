@@ -124,16 +124,17 @@ func (rt *router) cleanPath(r *http.Request) *http.Request {
 		return r
 	}
 	u := *r.URL
-	for u.RawPath = ""; ; {
+	u.RawPath = ""
+	for pass := 0; ; pass++ {
 		route, rest := rt.find(u.Path)
 		i := strings.Index(u.Path, "//")
 		if route != nil && (i < 0 || route.path == kvPath || route.putDeletes || !strings.HasPrefix(rest, "/")) {
 			break
 		}
-		if i < 0 {
+		if i < 0 || pass == maxRouteSegments {
 			return r // there is no such route
 		}
-		u.Path = u.Path[:i] + u.Path[i+1:]
+		u.Path = u.Path[:i+1] + strings.TrimLeft(u.Path[i:], "/")
 	}
 	if u.Path == r.URL.Path {
 		return r
@@ -142,6 +143,9 @@ func (rt *router) cleanPath(r *http.Request) *http.Request {
 	r.URL = &u
 	return r
 }
+
+// maxRouteSegments exceeds the number of slashes in the path of any route.
+const maxRouteSegments = 10
 
 // hasDoubleSlash reports whether the request's path has an empty segment. A client that
 // intends a double slash can escape the second one as %2F, which does not count.

@@ -124,7 +124,9 @@ func expand(s string, value func(name string) (string, error)) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		b.WriteString(text)
+		if b.Len() <= MaxName { // a longer result matches nothing anyway
+			b.WriteString(text)
+		}
 		s = after
 	}
 }
