@@ -34,6 +34,7 @@
 // # Where to look
 //
 //   - Startup and shutdown: agent.go. The two roles: server.go and client.go.
+//   - What a request passes through on each port: handlers.go.
 //   - The write path: store.go, driver.go, disk.go.
 //   - The read path: (*driver).Barrier in store.go. It usually needs no round trip,
 //     because the core publishes each new state atomically and the leader holds a
@@ -43,8 +44,8 @@
 //     it from the user checks the source address: httpaccess.go.
 //   - The cluster's security mode: security.go. The files: package datadir.
 //   - TLS and access to the server port: package trust. Certificates: package pki.
-//   - The WAN pool and the list of datacenters: package federation. DNS lookups in other
-//     datacenters and prepared query failover: package lookup.
+//   - The WAN pool and the list of datacenters: package federation.
+//   - DNS lookups, their cache, and prepared query failover: package lookup.
 //
 // Sockets, name resolution, random numbers and the file system come from [Options],
 // so that package faulttest can run whole clusters of agents under injected faults.

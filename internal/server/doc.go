@@ -58,7 +58,7 @@
 //   - transfer.go, shutdown.go, leave.go: transferring leadership, shutting down, and
 //     leaving the cluster
 //
-// Agents use package roster to find the servers in the gossip pool.
+// Agents use package serverlist to find the servers in the gossip pool.
 //
 // Each release supports a command level, a number that grows with the features of the
 // log and the protocol (see [state.Level]). A new message kind, or a new field in a

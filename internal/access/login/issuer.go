@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"praetor/internal/lib/panics"
 )
 
 // Timing of the cache of an issuer's keys. Ages are measured from the start of a fetch.
@@ -118,7 +120,8 @@ func (iss *issuer) refresh(ctx context.Context, now time.Time, gap time.Duration
 
 // fetchKeys returns the published keys. A set without a usable key is not an error. It
 // means that the issuer has withdrawn all keys.
-func (iss *issuer) fetchKeys(ctx context.Context, now time.Time) (keySet, error) {
+func (iss *issuer) fetchKeys(ctx context.Context, now time.Time) (_ keySet, err error) {
+	defer panics.Recover(nil, &err)
 	if iss.discoveryURL != "" {
 		if url, err := iss.discover(ctx); err == nil {
 			iss.keysURL, iss.discoveredAt = url, now
