@@ -58,6 +58,7 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		printAgentError(stderr, err)
 		return exitFailed
 	}
+	slog.SetDefault(log) // packages without a logger report panics there
 	for _, w := range warnings {
 		log.Warn("agent: " + w)
 	}
