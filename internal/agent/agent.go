@@ -42,7 +42,8 @@ type Options struct {
 	// accepted reload. It applies settings that the agent does not own, such as the log
 	// level.
 	OnReload func(*config.Config)
-	// Listener, if not nil, is an additional listener for the HTTP API.
+	// Listener, if not nil, is an additional listener for the HTTP API, for the process's
+	// own watches and statsd reports. No endpoint is blocked on it.
 	Listener net.Listener
 
 	// The remaining fields replace the environment, so that tests can run an unmodified

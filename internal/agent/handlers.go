@@ -6,18 +6,19 @@ import (
 	"time"
 
 	"praetor/api"
+	"praetor/internal/agent/config"
 	"praetor/internal/agent/lookup"
 	"praetor/internal/agent/transport"
 	"praetor/ui"
 )
 
 // userHandler returns the handler for the HTTP and HTTPS ports and the Unix sockets.
-func (a *Agent) userHandler() http.Handler {
+func (a *Agent) userHandler(cfg config.HTTP) http.Handler {
 	return chain([]layer{
 		// Rejects cross-site writes and serves the web UI, whose stream passes through the rest.
 		func(h http.Handler) http.Handler { return ui.New(a.uiConfig(), h) },
 		// Applies http_config, and removes the private headers.
-		func(h http.Handler) http.Handler { return httpAccess{a.cfg.HTTP, a.routes.Resolve, h} },
+		func(h http.Handler) http.Handler { return httpAccess{cfg, a.routes.Resolve, h} },
 		// Rejects everything if the cluster checks tokens and this server cannot.
 		a.withACLRefusal,
 		// Adds the default token.

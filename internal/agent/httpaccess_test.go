@@ -3,6 +3,7 @@ package agent
 import (
 	"bytes"
 	"context"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -127,4 +128,33 @@ func TestAPIEnforcesConfiguredLimits(t *testing.T) {
 	}
 	cancel()
 	<-statuses
+}
+
+// The process reads its metrics for statsd through its own listener.
+func TestOwnListenerIgnoresBlockedEndpoints(t *testing.T) {
+	prefix, err := testAddrPrefix()
+	if err != nil {
+		t.Fatal(err)
+	}
+	ip := prefix + "1"
+	cfg, _, err := config.Load([]string{"-dev", "-bind=" + ip, "-client=" + ip}, config.OS())
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg.HTTP.BlockedEndpoints = []string{"/v1/agent/metrics"}
+	own := httptest.NewUnstartedServer(nil).Listener
+	a, err := Start(Options{Config: cfg, Log: slog.New(slog.DiscardHandler), Listener: own})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer a.Stop()
+	for addr, want := range map[string]int{own.Addr().String(): http.StatusOK, ip + ":8500": http.StatusForbidden} {
+		resp, err := http.Get("http://" + addr + "/v1/agent/metrics")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if resp.Body.Close(); resp.StatusCode != want {
+			t.Errorf("%s: got %s, want %d", addr, resp.Status, want)
+		}
+	}
 }

@@ -161,9 +161,12 @@ func (ls *listeners) close() {
 }
 
 func (a *Agent) serveHTTP(ctx context.Context, ls *listeners) {
-	h := a.userHandler()
 	for _, l := range ls.http {
-		s := api.NewServer(ctx, h)
+		cfg := a.cfg.HTTP
+		if l == a.opts.Listener {
+			cfg.BlockedEndpoints = nil
+		}
+		s := api.NewServer(ctx, a.userHandler(cfg))
 		s.MaxHeaderBytes = a.cfg.HTTP.MaxHeaderBytes
 		s.ErrorLog = a.trust.ErrorLog()
 		a.http = append(a.http, s)
