@@ -12,6 +12,7 @@ import (
 	"praetor/internal/header"
 	"praetor/internal/lib/cache"
 	"praetor/internal/lib/inprocess"
+	"praetor/internal/lib/progress"
 	"praetor/internal/state"
 )
 
@@ -116,7 +117,11 @@ func (a *API) revalidate(ctx context.Context, r *http.Request, e cachedResponse,
 func (a *API) bypassCache(c *call, r *http.Request, resp *inprocess.Response) (_ any, err error) {
 	if minIndex := c.params.number("index"); minIndex > 0 && resp.Index() <= minIndex {
 		c.waited = true
-		resp, err = a.fetch(c.r.Context(), asBlockingQuery(r, minIndex, min(cmp.Or(c.params.duration("wait"), cache.Wait), cache.Wait)))
+		ctx := progress.UntilHangup(c.w, c.r)
+		resp, err = a.fetch(ctx, asBlockingQuery(r, minIndex, min(cmp.Or(c.params.duration("wait"), cache.Wait), cache.Wait)))
+		if ctx.Err() != nil { // the client may still be waiting for a response
+			resp, err = a.fetch(c.r.Context(), r)
+		}
 	}
 	return relayedResponse{resp}, err
 }

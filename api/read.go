@@ -191,10 +191,8 @@ func (a *API) await(c *call, poll func() (changed <-chan struct{}, done bool)) e
 			changed, done = poll()
 		case <-timeout.C:
 			return nil
-		case <-progress.Hangup(c.w).Done():
+		case <-progress.UntilHangup(c.w, c.r).Done():
 			return c.r.Context().Err() // nil if the client may still be waiting for a response
-		case <-c.r.Context().Done():
-			return c.r.Context().Err()
 		}
 	}
 	return nil

@@ -162,7 +162,7 @@ func TestHalfClosedClientGetsResponse(t *testing.T) {
 		store, agent := apitest.NewStore(), patientAgent{&apitest.Agent{}, make(chan context.Context, 2)}
 		a := api.New(api.Config{Datacenter: "dc1", Store: store, Agent: agent})
 		front := client.connect(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			agent.hangups <- progress.Hangup(w)
+			agent.hangups <- progress.UntilHangup(w, r)
 			a.ServeHTTP(w, r)
 		}))
 		w := httptest.NewRecorder()
@@ -173,5 +173,20 @@ func TestHalfClosedClientGetsResponse(t *testing.T) {
 		if got := get(front, fmt.Sprint("/v1/kv/a?raw&index=", store.Put("a", "value"))); got != "value" {
 			t.Errorf("%+v: a blocking query got %q, want the current value", client, got)
 		}
+	}
+}
+
+// A cached query for an index that the cache has not seen waits on a server.
+func TestHalfClosedQueryBeyondCacheGetsResponse(t *testing.T) {
+	a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Context: t.Context(),
+		Forward: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Query().Has("index") {
+				<-r.Context().Done()
+			}
+			w.Header().Set("X-Consul-Index", "7")
+			io.WriteString(w, "current")
+		})})
+	if got := get(transports["half-closed"](t, a), "/v1/catalog/services?cached&index=8"); got != "current" {
+		t.Errorf("got %q, want the current result", got)
 	}
 }

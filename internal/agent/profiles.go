@@ -6,6 +6,8 @@ import (
 	"net/http/pprof"
 	"os"
 	"strings"
+
+	"praetor/internal/lib/progress"
 )
 
 // withProfiles adds the pprof endpoints to the API. Profiles reveal a lot about the
@@ -21,6 +23,7 @@ func withProfiles(enabled func() bool, authorize func(*http.Request) error, api 
 			http.Error(w, err.Error(), http.StatusForbidden)
 			return
 		}
+		r = r.WithContext(progress.UntilHangup(w, r)) // an abandoned recording would block the next one
 		switch name {
 		case "cmdline":
 			io.WriteString(w, os.Args[0]) // the arguments may contain keys and tokens

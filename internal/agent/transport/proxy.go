@@ -45,7 +45,7 @@ func proxy(t http.RoundTripper) http.Handler {
 func relayBlocking(t http.RoundTripper, w http.ResponseWriter, r *http.Request) bool {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	stop := context.AfterFunc(progress.Hangup(w), cancel)
+	stop := context.AfterFunc(progress.UntilHangup(w, r), cancel)
 	resp, err := t.RoundTrip(r.WithContext(ctx))
 	if stop() || r.Context().Err() != nil {
 		relay(w, r, resp, err)

@@ -16,20 +16,20 @@ const (
 	uploadSize  = 1 << 20 // a body that may be longer than this is an upload
 )
 
-// Hangup returns a context that is done when the client of w has stopped sending.
+// UntilHangup returns a context that is done when the context of r is, or when the client
+// has stopped sending. w must be the writer that the server passed to its handler.
 //
 // An HTTP/1 client that closes its sending side may be gone, or may be waiting for its
 // response, as socat and nc -N do (RFC 9112, section 9.6). A server cannot tell without
 // writing. net/http cancels the request's context in both cases, but under [Limit] the
 // request continues, until it has written nothing for a minute. A handler that would
-// wait longer should respond as soon as the context from Hangup is done.
-//
-// For other requests, the context is never done. HTTP/2 cancels a request explicitly.
-func Hangup(w http.ResponseWriter) context.Context {
+// wait longer should respond as soon as the context from UntilHangup is done.
+// HTTP/2 has no such ambiguity, because it cancels a request explicitly.
+func UntilHangup(w http.ResponseWriter, r *http.Request) context.Context {
 	if w, ok := w.(*response); ok && w.hangup != nil {
 		return w.hangup
 	}
-	return context.Background()
+	return r.Context()
 }
 
 // A connection serves HTTP/1 requests, one at a time. They share its context, timer and

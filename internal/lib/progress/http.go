@@ -1,7 +1,6 @@
 package progress
 
 import (
-	"cmp"
 	"context"
 	"io"
 	"net"
@@ -17,7 +16,7 @@ import (
 const responseTimeout = 5 * time.Minute
 
 // Limit makes s limit request bodies and responses by their progress, and serve clients
-// that close their sending side (see [Hangup]). Call it after setting s.Handler,
+// that close their sending side (see [UntilHangup]). Call it after setting s.Handler,
 // s.ConnContext and s.HTTP2, none of which may be nil. It sets s.ConnState.
 func Limit(s *http.Server) {
 	var conns sync.Map // net.Conn to *connection
@@ -50,7 +49,7 @@ type response struct {
 	out     Writer
 	written atomic.Int64    // bytes of the body
 	body    *body           // nil unless the request's body may exceed one piece
-	hangup  context.Context // see Hangup; nil with HTTP/2
+	hangup  context.Context // see UntilHangup; nil with HTTP/2
 }
 
 // serve runs h with a limit on the request's body.
@@ -103,16 +102,13 @@ func (w *response) SetReadDeadline(t time.Time) error {
 // Unwrap supports http.ResponseController.
 func (w *response) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// Stream prepares a response that never ends. It returns a context that is done when the
-// client stops sending or the request ends, and a writer that sends each write at once.
-// The client has Timeout for each piece.
+// Stream prepares a response that never ends. It returns the context from [UntilHangup],
+// and a writer that sends each write at once. The client has Timeout for each piece.
 func Stream(w http.ResponseWriter, r *http.Request) (context.Context, io.Writer) {
-	ctx := r.Context()
-	if own, ok := w.(*response); ok {
-		own.out.timeout = Timeout
-		ctx = cmp.Or(own.hangup, ctx)
+	if w, ok := w.(*response); ok {
+		w.out.timeout = Timeout
 	}
-	return ctx, Flushing{w}
+	return UntilHangup(w, r), Flushing{w}
 }
 
 // Flushing is an http.ResponseWriter that flushes after every write.
