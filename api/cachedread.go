@@ -23,7 +23,8 @@ func (a *API) usesCache(c *call, route *route) bool {
 	if !isRead(c.r.Method) || a.cfg.NoCache || !strings.Contains(c.r.URL.RawQuery, "cached") {
 		return false // fast path: avoid parsing the query string
 	}
-	return c.isDiscovery && !strings.HasPrefix(route.path, queryPath) && query{values: c.r.URL.Query()}.flag("cached")
+	q, _ := splitQuery(c.r.URL.RawQuery) // the handler reports an error
+	return c.isDiscovery && !strings.HasPrefix(route.path, queryPath) && q.flag("cached")
 }
 
 // readCached serves a request from the cache, fetching and storing the response on a

@@ -218,7 +218,7 @@ func (a *API) readNode(c *call, build func(*Node, []Service) any) (any, error) {
 // may read and that match health, ?tag and ?node-meta. An empty tag, which may come from
 // an unset variable, matches only instances that have an empty tag.
 func (c *call) selectInstances(v *state.View, w *radix.Waiter, health catalog.Health) ([]catalog.Instance, uint64) {
-	f := catalog.Filter{Health: health, Tags: c.params.values["tag"], NodeMeta: c.params.nodeMeta()}
+	f := catalog.Filter{Health: health, Tags: c.params.all("tag"), NodeMeta: c.params.nodeMeta()}
 	list, index := v.Catalog.Select(c.pathArg, ifAllVisible(c, f, acl.AllNodes, acl.Service.Read(c.pathArg)), w)
 	if c.caller != nil {
 		list = slices.DeleteFunc(list, func(i catalog.Instance) bool {
@@ -241,7 +241,7 @@ func ifAllVisible[F any](c *call, filter F, permissions ...acl.Request) (none F)
 
 // nodeMeta returns the entries of ?node-meta=key:value.
 func (q query) nodeMeta() (entries []catalog.MetaEntry) {
-	for _, pair := range q.values["node-meta"] {
+	for _, pair := range q.all("node-meta") {
 		key, value, _ := strings.Cut(pair, ":")
 		entries = append(entries, catalog.MetaEntry{Key: key, Value: value})
 	}

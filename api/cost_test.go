@@ -123,13 +123,13 @@ var costlyPatterns = []string{
 var costlyNames = []string{strings.Repeat("/", 60_000), strings.Repeat("a//", 20_000), strings.Repeat("a/", 30_000), strings.Repeat("%7f", 20_000)}
 
 // manyNames holds query strings with many unknown parameters.
-var manyNames = []string{strings.ReplaceAll(repeat(9000, "abc#"), ",", "&"), strings.ReplaceAll(repeat(250, "abcde#"), ",", "&")}
+var manyNames = []string{strings.ReplaceAll(repeat(9000, "abc#"), ",", "&"), strings.ReplaceAll(repeat(1024, "abcde#"), ",", "&")}
 
 // costlyQueries returns query strings of up to 64 KiB for a method.
 func costlyQueries(m api.Method) []string {
 	queries := slices.Clone(manyNames)
 	for _, p := range append(m.Parameters, api.Parameter{Name: "dc"}, api.Parameter{Name: "wait"}) {
-		queries = append(queries, strings.Repeat(p.Name+"=a:b&", 60_000/(len(p.Name)+5)), p.Name+"="+strings.Repeat("pwd=a+", 10_000))
+		queries = append(queries, strings.Repeat(p.Name+"=a:b&", 1023), p.Name+"="+strings.Repeat("pwd=a+", 10_000))
 		for _, re := range costlyPatterns {
 			if p.Name == "filter" {
 				re = "ID matches `" + re + "`"
@@ -208,11 +208,14 @@ func TestEmptyResponsesFromLargeStateAreCheap(t *testing.T) {
 	}
 }
 
-func TestLongPathsAreCheap(t *testing.T) {
+func TestLongURLsAreCheap(t *testing.T) {
 	w := newWorld()
 	tags := repeat(catalog.MaxTags, `"`+strings.Repeat("${name.full}", 40)+`"`)
 	if rec := w.send("", `POST query {"Template":{"Type":"name_prefix_match"},"Service":{"Service":"a","Tags":[`+tags+`]}}`); rec.Code != 200 {
 		t.Fatal(rec.Code, rec.Body)
+	}
+	for _, query := range manyNames {
+		sendAnonymously(t, w.api, "GET", "/v1/health/service/a?"+query, "")
 	}
 	for _, name := range append(costlyNames, strings.Repeat("a", catalog.MaxName)) {
 		for _, prefix := range []string{"/v1/", "/v1/query/", "/v1/kv/"} {

@@ -52,7 +52,7 @@
 // # Source files
 //
 //	routing                          router.go matches paths, routes.go describes them
-//	query parameters and ?filter     params.go
+//	query parameters and ?filter     params.go, filterfields.go
 //	request bodies                   decode.go; registration.go for services and checks
 //	JSON types shared with clients   types.go aliases the types in internal/apitypes
 //	responses                        responses.go, encode.go, compress.go

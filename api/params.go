@@ -2,8 +2,8 @@ package api
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
-	"maps"
 	"net/url"
 	"regexp"
 	"slices"
@@ -11,8 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"praetor/api/filter"
-	"praetor/catalog"
 	"praetor/internal/apitypes"
 	"praetor/internal/lib/spelling"
 	"praetor/internal/state"
@@ -86,14 +84,41 @@ var paramTypeHints = map[paramType]string{
 
 // query is a request's validated query string.
 type query struct {
-	values  url.Values
+	params  []param // sorted by name; the values of one name are in request order
 	mode    state.ReadMode
 	ignored []string // parameters that had no effect, reported in a warning
 }
 
-// maxParams limits the number of names in a query string, because each unknown name is
-// compared with all known ones.
-const maxParams = 256
+// A param is one name=value pair of a query string.
+type param struct{ name, value string }
+
+// maxParams limits the parameters of a request, because each unknown name is compared
+// with all known ones.
+const maxParams = 1024
+
+// splitQuery is like url.ParseQuery, but avoids building a map for a few parameters.
+func splitQuery(raw string) (q query, _ error) {
+	n := strings.Count(raw, "&") + 1
+	if n > maxParams {
+		return q, fmt.Errorf("%d parameters, limit is %d", n, maxParams)
+	}
+	if strings.Contains(raw, ";") {
+		return q, errors.New("invalid semicolon separator in query")
+	}
+	q.params = make([]param, 0, n)
+	for pair := range strings.SplitSeq(raw, "&") {
+		name, value, _ := strings.Cut(pair, "=")
+		name, nameErr := url.QueryUnescape(name)
+		value, valueErr := url.QueryUnescape(value)
+		if err := cmp.Or(nameErr, valueErr); err != nil {
+			return query{}, err
+		} else if pair != "" {
+			q.params = append(q.params, param{name, value})
+		}
+	}
+	slices.SortStableFunc(q.params, func(a, b param) int { return strings.Compare(a.name, b.name) })
+	return q, nil
+}
 
 // parseQuery validates every parameter that the method uses, so the accessors of the
 // returned query cannot fail. Other parameters are ignored if that is harmless. A write
@@ -103,19 +128,12 @@ func parseQuery(raw string, m method, isDelete bool) (query, error) {
 	if raw == "" {
 		return query{}, nil
 	}
-	values, err := url.ParseQuery(raw)
+	q, err := splitQuery(raw)
 	if err != nil {
 		return query{}, Invalidf("Invalid query string: %v", err)
 	}
-	if len(values) > maxParams {
-		return query{}, Invalidf("Invalid query string: %d different parameters, limit is %d", len(values), maxParams)
-	}
-	q, names := query{values: values}, make([]string, 0, 8) // on the stack
-	for name := range values {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	for _, name := range names {
+	for _, p := range q.params {
+		name := p.name
 		_, known := knownParams[name]
 		suggestion := ""
 		if !known {
@@ -123,7 +141,7 @@ func parseQuery(raw string, m method, isDelete bool) (query, error) {
 		}
 		switch {
 		case containsWord(m.params, name) || containsWord(commonParams, name):
-			if err := checkValues(name, m.paramType(name), values[name], isDelete && containsWord(m.params, name)); err != nil {
+			if err := checkValue(name, m.paramType(name), p.value, isDelete && containsWord(m.params, name)); err != nil {
 				return query{}, err
 			}
 		case suggestion != "" && (isRead(m.name) || !isDelete && !containsWord(writeGuards, suggestion)):
@@ -137,6 +155,7 @@ func parseQuery(raw string, m method, isDelete bool) (query, error) {
 			q.ignored = append(q.ignored, "?"+name)
 		}
 	}
+	q.ignored = slices.Compact(q.ignored)
 	q.mode, err = q.consistency()
 	return q, err
 }
@@ -164,14 +183,12 @@ func (m method) paramType(name string) paramType {
 	return knownParams[name]
 }
 
-// checkValues validates the values of a parameter. As in Consul, a flag may have any
+// checkValue validates a value of a parameter. As in Consul, a flag may have any
 // value; Python, for example, sends a valueless flag as ?recurse=None. If strict is
 // set, a flag's value must be recognizably true or false.
-func checkValues(name string, typ paramType, values []string, strict bool) error {
-	for _, v := range values {
-		if !typ.accepts(v, strict) && (v != "" || typ == positive || !containsWord(blankAllowedParams, name)) {
-			return Invalidf("Invalid value %.1000q for parameter %q: expected %s", v, name, paramTypeHints[typ])
-		}
+func checkValue(name string, typ paramType, v string, strict bool) error {
+	if !typ.accepts(v, strict) && (v != "" || typ == positive || !containsWord(blankAllowedParams, name)) {
+		return Invalidf("Invalid value %.1000q for parameter %q: expected %s", v, name, paramTypeHints[typ])
 	}
 	return nil
 }
@@ -200,9 +217,9 @@ func suggestParam(name string, m method) string {
 
 // firstUnknown returns the name of the first unknown parameter, or "".
 func (q query) firstUnknown() string {
-	for _, name := range slices.Sorted(maps.Keys(q.values)) {
-		if _, known := knownParams[name]; !known {
-			return name
+	for _, p := range q.params {
+		if _, known := knownParams[p.name]; !known {
+			return p.name
 		}
 	}
 	return ""
@@ -266,19 +283,37 @@ func (q query) consistency() (state.ReadMode, error) {
 	return mode, nil
 }
 
+// lookup returns the parameter's first value, and whether it was given.
+func (q query) lookup(name string) (value string, ok bool) {
+	for _, p := range q.params {
+		if p.name == name {
+			return p.value, true
+		}
+	}
+	return "", false
+}
+
+// all returns all values of a parameter.
+func (q query) all(name string) (values []string) {
+	for _, p := range q.params {
+		if p.name == name {
+			values = append(values, p.value)
+		}
+	}
+	return values
+}
+
 // has reports whether the parameter was given, with any value.
-func (q query) has(name string) bool { return q.values.Has(name) }
+func (q query) has(name string) bool { _, ok := q.lookup(name); return ok }
 
 // text returns the parameter's first value, or "".
-func (q query) text(name string) string { return q.values.Get(name) }
+func (q query) text(name string) string { v, _ := q.lookup(name); return v }
 
 // flag reports whether the parameter was given and is not false.
 func (q query) flag(name string) bool {
-	if !q.has(name) {
-		return false
-	}
-	on, _ := parseFlag(q.text(name))
-	return on
+	v, ok := q.lookup(name)
+	on, _ := parseFlag(v)
+	return ok && on
 }
 
 // parseFlag parses the value of a flag. Any value that does not mean false counts as
@@ -319,47 +354,4 @@ func containsWord(words, word string) bool {
 		}
 	}
 	return false
-}
-
-// The fields that ?filter= can select. As in Consul, they are the fields of the
-// response's elements, except for the indexes.
-var (
-	nodeFields           = filter.Of[*catalog.Node]("CreateIndex", "ModifyIndex")
-	serviceFields        = filter.Of[*catalog.Service]("CreateIndex", "ModifyIndex")
-	checkFields          = filter.Of[*catalog.Check]("Definition", "CreateIndex", "ModifyIndex")
-	catalogServiceFields = filter.Of[*CatalogService]("ServiceProxy", "ServiceConnect", "ServiceSocketPath", "ServiceLocality", "CreateIndex", "ModifyIndex")
-	memberFields         = filter.Of[Member]()
-)
-
-// Reflection would copy a map of structs for each term of a filter.
-func init() {
-	type address = catalog.ServiceAddress
-	fields := filter.Struct(func(a address) address { return a }, filter.Schema[address]{
-		"Address": filter.Text(func(a address) string { return a.Address }),
-		"Port":    filter.Number(func(a address) int { return a.Port }),
-	})
-	serviceFields["TaggedAddresses"] = filter.Map(func(s *catalog.Service) map[string]address { return s.TaggedAddresses }, fields)
-	catalogServiceFields["ServiceTaggedAddresses"] = filter.Map(
-		func(s *CatalogService) map[string]address { return s.ServiceTaggedAddresses }, fields)
-}
-
-// entryFields are the fields of a ServiceEntry.
-var entryFields = filter.Schema[catalog.Instance]{
-	"Node":    filter.Struct(func(i catalog.Instance) *catalog.Node { return i.Node }, nodeFields),
-	"Service": filter.Struct(func(i catalog.Instance) *catalog.Service { return i.Service }, serviceFields),
-	"Checks":  filter.Each(func(i catalog.Instance) []*catalog.Check { return i.Checks }, checkFields),
-}
-
-// parseFilter compiles the request's ?filter into a predicate. Without a filter, the
-// predicate matches every element.
-func parseFilter[T any](c *call, fields filter.Schema[T]) (func(T) bool, error) {
-	expr := c.params.text("filter")
-	if expr == "" {
-		return func(T) bool { return true }, nil
-	}
-	matches, err := filter.New(expr, fields)
-	if err != nil {
-		return nil, Invalidf("Invalid filter %v", err)
-	}
-	return matches, nil
 }
