@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"praetor/internal/lib/slowlock"
 	"praetor/kv"
 )
 
@@ -117,7 +118,7 @@ func (l *Lease) Close(ctx context.Context) error {
 // renew renews the session until the lease's context is canceled.
 func (l *Lease) renew() {
 	defer close(l.done)
-	for next := l.window / renewalsPerWindow; sleep(l.ctx, next); {
+	for next := l.window / renewalsPerWindow; slowlock.Sleep(l.ctx, next); {
 		sent := time.Now()
 		switch err := l.renewOnce(); {
 		case err == nil:

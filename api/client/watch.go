@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"time"
+
+	"praetor/internal/lib/slowlock"
 )
 
 // The retry backoff doubles from minBackoff up to maxBackoff. Each wait is randomized
@@ -71,7 +73,7 @@ func Watch[T any](ctx context.Context, o QueryOptions, read func(context.Context
 				if o.Wait > 0 {
 					interval = min(interval, o.Wait)
 				}
-				sleep(ctx, time.Until(start.Add(interval)))
+				slowlock.Sleep(ctx, time.Until(start.Add(interval)))
 				continue
 			}
 			if !seen || !reflect.DeepEqual(v, last) {
@@ -96,20 +98,8 @@ func (b *backoff) reset() { b.next = 0 }
 // wait sleeps until the next attempt. It returns false if ctx is done.
 func (b *backoff) wait(ctx context.Context) bool {
 	b.next = min(max(2*b.next, minBackoff), maxBackoff)
-	return sleep(ctx, jitter(b.next))
+	return slowlock.Sleep(ctx, jitter(b.next))
 }
 
 // jitter returns a random duration between half of d and d.
 func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
-
-// sleep waits for d. It returns false if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

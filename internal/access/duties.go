@@ -13,6 +13,7 @@ import (
 
 	"praetor/internal/acl"
 	"praetor/internal/datadir"
+	"praetor/internal/lib/slowlock"
 	"praetor/internal/state"
 )
 
@@ -27,7 +28,7 @@ func (g *Guard) Run(ctx context.Context) {
 		}
 		wg.Go(func() { g.replicate(ctx) })
 	}
-	for lastErr := ""; sleep(ctx, backgroundInterval); {
+	for lastErr := ""; slowlock.Sleep(ctx, backgroundInterval); {
 		if known, _ := g.Store.Contact(); !known {
 			continue
 		}
@@ -46,15 +47,6 @@ func (g *Guard) Run(ctx context.Context) {
 }
 
 const backgroundInterval = 250 * time.Millisecond
-
-// sleep waits for d or until ctx is done, and reports whether ctx is still active.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
 
 // WithWriter returns a context whose writes are attributed to the caller's token, if
 // there is one.

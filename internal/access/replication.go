@@ -14,6 +14,7 @@ import (
 	"praetor/internal/apitypes"
 	"praetor/internal/datadir"
 	"praetor/internal/lib/radix"
+	"praetor/internal/lib/slowlock"
 )
 
 // ReplicationStatus is the response of /v1/acl/replication.
@@ -73,7 +74,7 @@ func (g *Guard) replicaAge() time.Duration {
 // leader writes the copy. Followers poll the primary too, to learn the age of their
 // copy.
 func (g *Guard) replicate(ctx context.Context) {
-	for wait := replicationInterval; sleep(ctx, wait); {
+	for wait := replicationInterval; slowlock.Sleep(ctx, wait); {
 		start := g.Now()
 		upToDate, err := g.replicateOnce(ctx)
 		r := &g.replicator
@@ -146,7 +147,7 @@ func (g *Guard) replicateOnce(ctx context.Context) (upToDate bool, err error) {
 		return true, nil
 	}
 	if !leading {
-		sleep(ctx, 2*replicationInterval) // give the leader time to replicate it
+		slowlock.Sleep(ctx, 2*replicationInterval) // give the leader time to replicate it
 		return g.Store.View().ACL.Copy.Index >= e.Index && e.Index >= localCopy.Index, nil
 	}
 	if err := g.checkLoss(s, e); err != nil {
@@ -207,7 +208,7 @@ func (g *Guard) serveExport(r *http.Request) (e acl.Export, err error) {
 	w := radix.NewWaiter(wake)
 	defer w.Stop()
 	if err = readExport(w); err == nil && e.Index == knownIndex {
-		sleep(changed, min(wait, maxExportWait))
+		slowlock.Sleep(changed, min(wait, maxExportWait))
 		err = readExport(nil)
 	}
 	if e.Index == knownIndex || q.Get("rows") != "true" {

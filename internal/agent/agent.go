@@ -220,10 +220,7 @@ func (a *Agent) serve(ctx context.Context, ls *listeners) {
 }
 
 // spawn runs f in a goroutine that Stop waits for.
-func (a *Agent) spawn(f func()) {
-	a.tasks.Add(1)
-	go func() { defer a.tasks.Done(); f() }()
-}
+func (a *Agent) spawn(f func()) { a.tasks.Go(f) }
 
 func (a *Agent) newAPI(ctx context.Context) *api.API {
 	c := api.Config{

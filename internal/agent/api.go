@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -45,9 +46,7 @@ func (a agentAPI) Members(wan bool) []api.Member {
 // apiMember converts a member into the form that Consul's clients expect.
 func apiMember(m swim.Member) api.Member {
 	tags := map[string]string{"id": m.ID, "segment": "", "vsn": strconv.Itoa(int(swim.MinProtocol))}
-	for k, v := range m.Tags {
-		tags[k] = v
-	}
+	maps.Copy(tags, m.Tags)
 	// Clients such as Nomad expect VERSION:REVISION. The gossiped tag has no colon,
 	// because older releases treat the whole tag as the version.
 	if build, ok := tags[agenttags.TagBuild]; ok && !strings.Contains(build, ":") {

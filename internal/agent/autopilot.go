@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"praetor/internal/lib/slowlock"
 	"praetor/internal/state"
 )
 
@@ -25,9 +26,7 @@ func (a *serverAgent) initAutopilot(ctx context.Context) {
 				a.log.Debug("autopilot: cannot store the initial configuration yet", "error", err)
 			}
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
+		if !slowlock.Sleep(ctx, 100*time.Millisecond) {
 			return
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"praetor/internal/agenttags"
 	"praetor/internal/diagnosis"
+	"praetor/internal/lib/slowlock"
 	"praetor/swim"
 )
 
@@ -29,12 +30,7 @@ const soloBootstrapDelay = 10 * time.Minute
 // nothing, and the operator would not learn which setting or server is missing.
 func (a *serverAgent) reportWaiting(ctx context.Context) {
 	start := time.Now()
-	for wait := waitLogDelay; ; wait = waitLogInterval {
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-			return
-		}
+	for wait := waitLogDelay; slowlock.Sleep(ctx, wait); wait = waitLogInterval {
 		expect, members := a.cfg.Server.BootstrapExpect, a.lan.Members()
 		if len(a.driver.core.Status().Config.Voters) > 0 {
 			continue

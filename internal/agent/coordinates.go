@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/services"
+	"praetor/internal/lib/slowlock"
 	"praetor/swim/coordinate"
 )
 
@@ -28,12 +29,7 @@ func scaledCoordinateInterval(n int) time.Duration {
 func (a *Agent) sendCoordinates(ctx context.Context) {
 	lastSent := coordinate.Origin() // the coordinate before any measurement
 	wait := coordinateFirstDelay
-	for {
-		select {
-		case <-time.After(wait + a.opts.Rand.Duration(wait)):
-		case <-ctx.Done():
-			return
-		}
+	for slowlock.Sleep(ctx, wait+a.opts.Rand.Duration(wait)) {
 		coord, _, err := a.lan.Coordinate(ctx)
 		if err != nil {
 			return

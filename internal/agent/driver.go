@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"io"
-	"log/slog"
 	"runtime/debug"
 	"sync/atomic"
 	"time"
@@ -30,7 +29,6 @@ type driver struct {
 	disk    *disk // nil if everything is kept in memory
 	memory  memoryDisk
 	loading chan struct{} // semaphore, held while a snapshot is loaded
-	log     *slog.Logger
 	metrics *telemetry.ServerMetrics
 	suspend suspendDetector
 
@@ -47,9 +45,9 @@ type driver struct {
 	lastWriteAt     time.Duration   // when the last write was submitted to the core
 }
 
-func newDriver(s *server.Server, lan *gossip.Pool, fail func(error), log *slog.Logger) *driver {
+func newDriver(s *server.Server, lan *gossip.Pool, fail func(error)) *driver {
 	d := &driver{
-		Loop: lan.Loop, core: s, lan: lan, onFatal: fail, log: log,
+		Loop: lan.Loop, core: s, lan: lan, onFatal: fail,
 		pending: map[server.RequestID]chan server.Response{},
 		loading: make(chan struct{}, 1),
 		metrics: new(telemetry.ServerMetrics),

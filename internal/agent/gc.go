@@ -14,7 +14,7 @@ import (
 // heap size, but it is never written, so the operating system never backs it with
 // memory. It stops mattering once the state outgrows it.
 //
-// Without it, garbage collection took a fifth of the CPU time under DNS load.
+// To measure its effect, use 'go run ./cmd/bench -start -only dns-a'.
 var heapBallast = make([]byte, 16<<20)
 
 // The agent's default for GOGC depends on the size of the live heap; see gcPercentFor.

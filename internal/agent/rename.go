@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"praetor/catalog"
+	"praetor/internal/lib/slowlock"
 	"praetor/internal/state"
 )
 
@@ -13,12 +14,7 @@ import (
 // datacenter has been renamed. Agents update their own nodes, but external nodes have
 // no agent. A rename requires a restart, so one successful pass is enough.
 func (a *serverAgent) migrateExternalNodes(ctx context.Context) {
-	for {
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-			return
-		}
+	for slowlock.Sleep(ctx, time.Second) {
 		if hasLeader, _ := a.driver.Contact(); hasLeader && a.driver.Barrier(ctx, state.Default) == nil && a.relabelNodes(ctx) {
 			return
 		}

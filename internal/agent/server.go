@@ -45,7 +45,7 @@ func (a *serverAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners
 		return err
 	}
 	a.lan = a.newLAN(c, core.Pool, ls.gossip)
-	d := newDriver(core, a.lan, func(err error) { a.fail(a.recordDivergence(err)) }, a.log)
+	d := newDriver(core, a.lan, func(err error) { a.fail(a.recordDivergence(err)) })
 	d.onRecoveryDone, d.onSecurity = a.renamePeersFile, a.enforce
 	a.driver = d
 	a.cluster = d

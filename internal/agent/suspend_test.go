@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"log/slog"
 	"net/netip"
 	"testing"
 	"time"
@@ -23,9 +22,8 @@ func TestSuspendInvalidatesLease(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	log := slog.New(slog.DiscardHandler)
 	lan := &gossip.Pool{Loop: loop.New(loop.NewClock())}
-	d := newDriver(core, lan, nil, log)
+	d := newDriver(core, lan, nil)
 	acquireLease := func() {
 		for !d.hasLease() {
 			d.core.Tick(d.Now())

@@ -2,7 +2,6 @@ package consulsnap
 
 import (
 	"encoding/json"
-	"maps"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -54,7 +53,6 @@ func (r *reader) readNode(n *node, f fields) {
 	}
 	meta := f.stringMap("NodeMeta")
 	if n.wasAgent {
-		meta = maps.Clone(meta)
 		if meta == nil {
 			meta = map[string]string{}
 		}

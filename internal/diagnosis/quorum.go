@@ -75,7 +75,8 @@ func (in *Input) Quorum() apitypes.Quorum {
 		}
 		if s.State == stateLeader {
 			if q.Leader = s.Name; !readable {
-				q.Leader = in.leaderAddress() // /v1/status/leader reveals it to anyone
+				leader, _ := in.Config.Peer(in.Leader)
+				q.Leader = leader.Addr // /v1/status/leader reveals it to anyone
 			}
 		}
 		if !s.Voter {
@@ -115,15 +116,6 @@ func (in *Input) refusal() string {
 	}
 	g, _ := guard.Of(in.Refusal)
 	return fmt.Sprintf("the guard %q is stopping this agent; its log has the cause and the way out", g.Name)
-}
-
-func (in *Input) leaderAddress() string {
-	for _, p := range in.peers() {
-		if p.ID == in.Leader {
-			return p.Addr
-		}
-	}
-	return ""
 }
 
 func (in *Input) peers() []raft.Peer {

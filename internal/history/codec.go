@@ -31,10 +31,7 @@ const (
 
 // AppendLimits appends the encoding of l.
 func AppendLimits(dst []byte, l Limits) []byte {
-	for _, n := range [...]int64{int64(l.Records), int64(l.StreamBytes), int64(l.TotalBytes), int64(l.Age)} {
-		dst = wire.AppendUvarint(dst, uint64(n))
-	}
-	return dst
+	return wire.AppendUvarints(dst, uint64(l.Records), uint64(l.StreamBytes), uint64(l.TotalBytes), uint64(l.Age))
 }
 
 // ReadLimits reads limits written by AppendLimits, and fails r if they are invalid.

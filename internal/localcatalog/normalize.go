@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/netip"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,12 +27,8 @@ const (
 // warnings describe values that were adjusted or will not work as expected. The error
 // is non-nil if the definition is invalid.
 func (d Service) Normalized() (Service, []string, error) {
-	if d.Spec.ID == "" {
-		d.Spec.ID = d.Spec.Service
-	}
-	if d.Spec.Weights == (catalog.Weights{}) {
-		d.Spec.Weights = catalog.Weights{Passing: 1, Warning: 1}
-	}
+	d.Spec.ID = cmp.Or(d.Spec.ID, d.Spec.Service)
+	d.Spec.Weights = cmp.Or(d.Spec.Weights, catalog.Weights{Passing: 1, Warning: 1})
 	d.Spec.CreateIndex, d.Spec.ModifyIndex = 0, 0
 	d.Spec.TaggedAddresses = withFamilyTags(&d.Spec)
 	if err := validateService(&d.Spec); err != nil {
@@ -103,9 +100,7 @@ func (c Check) forService(svc *catalog.Service, i, n int) Check {
 			c.ID = fmt.Sprintf("service:%s:%d", svc.ID, i+1)
 		}
 	}
-	if c.Name == "" {
-		c.Name = fmt.Sprintf("Service '%s' check", svc.Service)
-	}
+	c.Name = cmp.Or(c.Name, "Service '"+svc.Service+"' check")
 	return c
 }
 
@@ -158,12 +153,8 @@ func validateForCatalog(r catalog.Registration) error {
 // are raised. The warnings describe adjusted values. The error is non-nil if the
 // definition is invalid.
 func (c Check) Normalized() (Check, []string, error) {
-	if c.ID == "" {
-		c.ID = c.Name
-	}
-	if c.Name == "" {
-		c.Name = c.ID
-	}
+	c.ID = cmp.Or(c.ID, c.Name)
+	c.Name = cmp.Or(c.Name, c.ID)
 	var warnings []string
 	raiseToMinimum := func(field string, d *time.Duration, minimum time.Duration) {
 		if *d > 0 && *d < minimum {
@@ -284,16 +275,6 @@ func validStatus(s string) bool {
 
 // IsDNSLabel reports whether name is a valid DNS label: 1 to 63 letters, digits and
 // hyphens, with no hyphen at either end (RFC 1123 2.1).
-func IsDNSLabel(name string) bool {
-	if len(name) == 0 || len(name) > 63 || name[0] == '-' || name[len(name)-1] == '-' {
-		return false
-	}
-	for _, c := range []byte(name) {
-		// c|0x20 converts an ASCII letter to lower case.
-		letter := 'a' <= c|0x20 && c|0x20 <= 'z'
-		if !letter && (c < '0' || c > '9') && c != '-' {
-			return false
-		}
-	}
-	return true
-}
+func IsDNSLabel(name string) bool { return dnsLabel.MatchString(name) }
+
+var dnsLabel = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`)

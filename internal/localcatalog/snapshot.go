@@ -48,14 +48,8 @@ func (s *State) ServicesVersion() uint64 { return s.servicesVersion }
 // TakeRemovedChecks returns the IDs of checks that were removed since the last call and
 // have not been added again. The caller should delete their stored definitions.
 func (s *State) TakeRemovedChecks() []string {
-	var ids []string
-	for id := range s.removedChecks {
-		if s.liveCheck(id) == nil {
-			ids = append(ids, id)
-		}
-	}
+	ids := slices.DeleteFunc(sortedKeys(s.removedChecks), func(id string) bool { return s.liveCheck(id) != nil })
 	clear(s.removedChecks)
-	slices.Sort(ids)
 	return ids
 }
 

@@ -1,6 +1,7 @@
 package localcatalog
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -95,12 +96,8 @@ type timers struct {
 // immediately, and nothing is written until it succeeds. Definitions added before the
 // first call to Effects are included in that sync.
 func New(now time.Duration, c Config) *State {
-	if c.SyncInterval == 0 {
-		c.SyncInterval = time.Minute
-	}
-	if c.OutputMax == 0 {
-		c.OutputMax = catalog.MaxOutput
-	}
+	c.SyncInterval = cmp.Or(c.SyncInterval, time.Minute)
+	c.OutputMax = cmp.Or(c.OutputMax, catalog.MaxOutput)
 	s := &State{
 		cfg:           c,
 		services:      map[string]*service{},

@@ -312,8 +312,7 @@ func (s *State) handleFailure(now time.Duration, call *pendingCall, err error) {
 	st.nextFullSync = min(st.nextFullSync, st.retryAt)
 	traceSyncFailed.Hit()
 	action := "read this node's registrations"
-	switch call.kind {
-	case Register, Deregister:
+	if call.kind != Fetch {
 		st.cursor = afterGroup(call.group)
 		action = "sync service " + call.group
 		if call.group == "" {

@@ -192,11 +192,12 @@ func (s *Server) expireReads(now time.Duration) {
 // nextExpiry returns the earliest read deadline. It includes reads whose round is in
 // progress: if the followers' disks hang, a new leader cannot commit an entry in its
 // term, so it confirms no reads but remains the leader.
-func (b *barriers) nextExpiry() (at time.Duration, ok bool) {
+func (b *barriers) nextExpiry() time.Duration {
+	at := raft.Never
 	consider := func(list []pendingRead) {
 		// Each list is in order of arrival, so its first read expires first.
-		if len(list) > 0 && (!ok || list[0].deadline < at) {
-			at, ok = list[0].deadline, true
+		if len(list) > 0 {
+			at = min(at, list[0].deadline)
 		}
 	}
 	for mode := range b.queues {
@@ -208,7 +209,7 @@ func (b *barriers) nextExpiry() (at time.Duration, ok bool) {
 	for _, rd := range b.ready {
 		consider(rd.readers)
 	}
-	return at, ok
+	return at
 }
 
 // nextRound returns when the queued renewals can start a round, and whether any

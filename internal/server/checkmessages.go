@@ -60,16 +60,9 @@ type CheckReply struct {
 // maxCheckVoters limits each list of voters in a decoded CheckReply.
 const maxCheckVoters = maxHealthServers
 
-func appendUvarints(dst []byte, values ...uint64) []byte {
-	for _, v := range values {
-		dst = wire.AppendUvarint(dst, v)
-	}
-	return dst
-}
-
 // appendCheck appends the fields that both messages start with.
 func appendCheck(dst []byte, h CheckHeader, l LogRange, s StateHash) []byte {
-	return appendUvarints(append(dst, h.Version), uint64(h.Cluster), uint64(h.Term),
+	return wire.AppendUvarints(append(dst, h.Version), uint64(h.Cluster), uint64(h.Term),
 		uint64(l.From), uint64(l.To.Index), uint64(l.To.Term), s.Round, uint64(s.At.Index), uint64(s.At.Term), s.Sum)
 }
 
@@ -100,7 +93,7 @@ func readCheckRequest(r *wire.Reader) *CheckRequest {
 
 func (m *CheckReply) append(dst []byte) []byte {
 	dst = appendCheck(dst, m.CheckHeader, m.Log, m.State)
-	dst = appendUvarints(dst, uint64(m.Asked.Index), uint64(m.Asked.Term), m.LogSum)
+	dst = wire.AppendUvarints(dst, uint64(m.Asked.Index), uint64(m.Asked.Term), m.LogSum)
 	for _, ids := range [][]raft.NodeID{m.SameLog, m.SameState} {
 		dst = wire.AppendUvarint(dst, uint64(len(ids)))
 		for _, id := range ids {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
@@ -82,15 +83,15 @@ type TraceEvent struct {
 }
 
 func (c *Config) setDefaults() {
-	setDefault(&c.Level, state.NewestLevel)
-	setDefault(&c.HoldTimeout, DefaultHoldTimeout)
-	setDefault(&c.ReconcileInterval, DefaultReconcileInterval)
-	setDefault(&c.TombstoneTTL, DefaultTombstoneTTL)
-	setDefault(&c.MaxRequests, DefaultMaxRequests)
-	setDefault(&c.SnapshotEntries, DefaultSnapshotEntries)
-	setDefault(&c.SnapshotInterval, DefaultSnapshotInterval)
-	setDefault(&c.SnapshotBytes, DefaultSnapshotBytes)
-	setDefault(&c.History.Limits, state.DefaultHistoryLimits)
+	c.Level = cmp.Or(c.Level, state.NewestLevel)
+	c.HoldTimeout = cmp.Or(c.HoldTimeout, DefaultHoldTimeout)
+	c.ReconcileInterval = cmp.Or(c.ReconcileInterval, DefaultReconcileInterval)
+	c.TombstoneTTL = cmp.Or(c.TombstoneTTL, DefaultTombstoneTTL)
+	c.MaxRequests = cmp.Or(c.MaxRequests, DefaultMaxRequests)
+	c.SnapshotEntries = cmp.Or(c.SnapshotEntries, DefaultSnapshotEntries)
+	c.SnapshotInterval = cmp.Or(c.SnapshotInterval, DefaultSnapshotInterval)
+	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, DefaultSnapshotBytes)
+	c.History.Limits = cmp.Or(c.History.Limits, state.DefaultHistoryLimits)
 	if c.WallClock == nil {
 		c.WallClock = time.Unix(0, 0).Add
 	}
@@ -110,13 +111,6 @@ func (s *Server) Tune(c Config) error {
 		s.snapshots.nextAt = 0 // reschedule the next snapshot
 	}
 	return nil
-}
-
-func setDefault[T comparable](p *T, v T) {
-	var zero T
-	if *p == zero {
-		*p = v
-	}
 }
 
 func (s *Server) raftConfig() raft.Config {

@@ -57,7 +57,3 @@ func (s *Server) writeCoordinates(now time.Duration) {
 		})
 	}
 }
-
-// deadline returns when writeCoordinates is next due, and whether any coordinates are
-// buffered.
-func (b *coordinateBuffer) deadline() (time.Duration, bool) { return b.nextWrite, len(b.pending) > 0 }

@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"praetor/internal/state"
@@ -57,10 +58,8 @@ var codeErrors = [numCodes]error{
 // codeOf is the inverse of codeErrors. An error that is not in the table maps to
 // codeLeadershipLost, which means that the outcome is unknown.
 func codeOf(err error) replyCode {
-	for c, e := range codeErrors {
-		if e == err {
-			return replyCode(c)
-		}
+	if c := slices.Index(codeErrors[:], err); c >= 0 {
+		return replyCode(c)
 	}
 	return codeLeadershipLost
 }

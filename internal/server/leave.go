@@ -140,7 +140,7 @@ func (s *Server) handleLeaveResponse(now time.Duration, l *leaveState) bool {
 // since the command was sent. A delayed response may then be out of date, because a new
 // leader adds every live server again.
 func (s *Server) wasReadmitted(l *leaveState) bool {
-	return s.raft.ConfigIndex() > l.configIndex && slices.ContainsFunc(s.raft.Config().Voters, func(p raft.Peer) bool { return p.ID == s.cfg.ID })
+	return s.raft.ConfigIndex() > l.configIndex && containsPeer(s.raft.Config().Voters, s.cfg.ID)
 }
 
 // nextToRemove returns the server that must be removed next for this server to leave.

@@ -3,6 +3,7 @@ package server
 import (
 	"maps"
 	"net/netip"
+	"slices"
 	"strconv"
 	"time"
 
@@ -90,12 +91,10 @@ func (s *Server) addrOf(id raft.NodeID) netip.AddrPort {
 		return a
 	}
 	c := s.raft.Config() // rare: only until the server appears in gossip
-	for _, list := range [][]raft.Peer{s.cfg.Recovery.peers(), c.Voters, c.Learners, c.Outgoing, s.boot.peers} {
-		for _, p := range list {
-			if p.ID == id {
-				a, _ := netip.ParseAddrPort(p.Addr)
-				return a
-			}
+	for _, p := range slices.Concat(s.cfg.Recovery.peers(), c.Voters, c.Learners, c.Outgoing, s.boot.peers) {
+		if p.ID == id {
+			a, _ := netip.ParseAddrPort(p.Addr)
+			return a
 		}
 	}
 	return netip.AddrPort{}

@@ -60,16 +60,14 @@ type Report struct {
 }
 
 func (r *Report) append(dst []byte) []byte {
-	for _, v := range []uint64{uint64(r.Cluster), uint64(r.Term), uint64(r.Last.Index), uint64(r.Last.Term)} {
-		dst = wire.AppendUvarint(dst, v)
-	}
+	dst = wire.AppendUvarints(dst, uint64(r.Cluster), uint64(r.Term), uint64(r.Last.Index), uint64(r.Last.Term))
 	return wire.AppendBool(wire.AppendBool(wire.AppendBool(dst, r.Recovering), r.HasLeader), r.LostLog)
 }
 
 func readReport(r *wire.Reader) *Report {
 	return &Report{
 		Cluster: raft.ClusterID(r.Uvarint()), Term: raft.Term(r.Uvarint()),
-		Last:       raft.Position{Index: raft.Index(r.Uvarint()), Term: raft.Term(r.Uvarint())},
+		Last:       readPosition(r),
 		Recovering: r.Bool(), HasLeader: r.Bool(), LostLog: r.Bool(),
 	}
 }

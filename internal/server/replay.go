@@ -9,7 +9,6 @@ import (
 // log, whether or not they are committed. snapshot is the log's snapshot, or nil.
 func Replay(stored raft.Stored, snapshot *state.View) (*state.View, error) {
 	m := state.NewMachine()
-	m.Level = state.NewestLevel
 	if snapshot != nil {
 		m.View = snapshot
 	}

@@ -178,17 +178,12 @@ func (s *Server) Deadline() time.Duration {
 		return 0
 	}
 	d := min(s.raft.Deadline(), s.Pool.Deadline(), s.duties.deadline(s.isLeader()))
-	if at, ok := s.writes.nextExpiry(); ok {
-		d = min(d, at)
-	}
-	if at, ok := s.barriers.nextExpiry(); ok {
-		d = min(d, at)
-	}
+	d = min(d, s.writes.nextExpiry(), s.barriers.nextExpiry())
 	if at, ok := s.barriers.nextRound(); ok && s.mayStartReads() {
 		d = min(d, at)
 	}
-	if at, ok := s.coordinates.deadline(); ok {
-		d = min(d, at)
+	if len(s.coordinates.pending) > 0 {
+		d = min(d, s.coordinates.nextWrite)
 	}
 	if s.writes.oldLeaderDeadline > 0 {
 		d = min(d, s.writes.oldLeaderDeadline)

@@ -190,9 +190,7 @@ func appendHealth(dst []byte, h Health) []byte {
 		for _, b := range [...]bool{s.Leader, s.Voter, s.Healthy} {
 			dst = wire.AppendBool(dst, b)
 		}
-		for _, n := range [...]uint64{uint64(s.StableFor), uint64(s.LastContact), uint64(s.LastTerm), uint64(s.LastIndex)} {
-			dst = wire.AppendUvarint(dst, n)
-		}
+		dst = wire.AppendUvarints(dst, uint64(s.StableFor), uint64(s.LastContact), uint64(s.LastTerm), uint64(s.LastIndex))
 	}
 	return dst
 }
@@ -205,10 +203,7 @@ func DecodeHealth(b []byte) (Health, error) {
 	if n > maxHealthServers {
 		r.Fail(wire.ErrTooLong)
 	}
-	for range n {
-		if r.Err() != nil {
-			break
-		}
+	for ; n > 0 && r.Err() == nil; n-- {
 		readString := func() string { return r.String(maxHealthStringLen) }
 		h.Servers = append(h.Servers, ServerHealth{
 			ID: raft.NodeID(readString()), Name: readString(), Address: readString(), Gossip: readString(), Version: readString(),

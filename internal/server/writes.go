@@ -57,7 +57,6 @@ type writeTable struct {
 	transfers         []*write
 	forwarded         map[forwardID]*write
 	proposed          map[raft.Index]*write
-	byRequest         map[RequestID]*write // writes submitted by the driver
 	nextID            forwardID
 	oldLeaderDeadline time.Duration // when writes forwarded to a former leader fail; 0 means never
 }
@@ -66,7 +65,6 @@ func newWrites(firstID forwardID) writeTable {
 	return writeTable{
 		forwarded: map[forwardID]*write{},
 		proposed:  map[raft.Index]*write{},
-		byRequest: map[RequestID]*write{},
 		nextID:    firstID,
 	}
 }
@@ -85,7 +83,6 @@ func (s *Server) SubmitAs(now time.Duration, id RequestID, cmd []byte, accessor 
 	case s.writes.numPending >= s.cfg.MaxRequests:
 		s.respond(Response{ID: id, Err: state.ErrBusy})
 	default:
-		s.writes.byRequest[id] = w
 		s.addWrite(now, w)
 	}
 }
@@ -212,7 +209,6 @@ func (s *Server) finish(w *write, res state.Result, err error) {
 		s.send(w.from, PeerBody{Reply: &Reply{ID: forwardID(w.id), Result: res, Code: codeOf(err)}})
 		return
 	}
-	delete(s.writes.byRequest, w.id)
 	s.respond(Response{ID: w.id, Result: res, Err: err})
 }
 
@@ -280,14 +276,14 @@ func (s *Server) expireWrites(now time.Duration) {
 	}
 }
 
-// nextExpiry returns the deadline of the oldest pending write.
-func (t *writeTable) nextExpiry() (time.Duration, bool) {
+// nextExpiry returns the deadline of the oldest pending write, or raft.Never.
+func (t *writeTable) nextExpiry() time.Duration {
 	for len(t.all) > 0 && t.all[0].stage == stageDone {
 		t.all[0] = nil
 		t.all = t.all[1:]
 	}
 	if len(t.all) == 0 {
-		return 0, false
+		return raft.Never
 	}
-	return t.all[0].deadline, true
+	return t.all[0].deadline
 }

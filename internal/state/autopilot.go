@@ -107,11 +107,8 @@ func decodeAutopilot(b []byte) (autopilotCommand, error) {
 //
 //	| cleanup bool | last contact uv | trailing uv | stabilization uv | quorum uv |
 func appendAutopilotConfig(dst []byte, c AutopilotConfig) []byte {
-	dst = wire.AppendBool(dst, c.CleanupDeadServers)
-	dst = wire.AppendUvarint(dst, uint64(c.LastContactThreshold))
-	dst = wire.AppendUvarint(dst, c.MaxTrailingLogs)
-	dst = wire.AppendUvarint(dst, uint64(c.ServerStabilizationTime))
-	return wire.AppendUvarint(dst, c.MinQuorum)
+	return wire.AppendUvarints(wire.AppendBool(dst, c.CleanupDeadServers),
+		uint64(c.LastContactThreshold), c.MaxTrailingLogs, uint64(c.ServerStabilizationTime), c.MinQuorum)
 }
 
 func readAutopilotConfig(r *wire.Reader) AutopilotConfig {

@@ -31,11 +31,7 @@ const (
 // CommandName classifies a command for metrics as "kvs", "catalog", "txn", "acl" or
 // "operator". It returns "other" if cmd is not a valid command.
 func CommandName(cmd []byte) string {
-	kind, _, err := SplitCommand(cmd, NewestLevel)
-	if err != nil {
-		return "other"
-	}
-	switch kind {
+	switch kind, _, _ := SplitCommand(cmd, NewestLevel); kind { // 0 if cmd is invalid
 	case kindKV:
 		return "kvs"
 	case KindCatalog:

@@ -17,10 +17,7 @@ const HashVersion = 1
 // proportional to the size of the state.
 func (v *View) Hash() uint64 {
 	h := fnv.New64a()
-	buf := wire.AppendUvarint(wire.AppendUvarint(nil, v.Index), v.IndexOffset)
-	buf = wire.AppendUvarint(buf, v.Term)
-	buf = wire.AppendUvarint(buf, v.Autopilot.CreateIndex)
-	buf = wire.AppendUvarint(buf, v.Autopilot.ModifyIndex)
+	buf := wire.AppendUvarints(nil, v.Index, v.IndexOffset, v.Term, v.Autopilot.CreateIndex, v.Autopilot.ModifyIndex)
 	buf = appendAutopilotConfig(buf, v.Autopilot.Config)
 	buf = binary.BigEndian.AppendUint64(buf, v.KV.Hash())
 	buf = binary.BigEndian.AppendUint64(buf, v.Catalog.Hash())

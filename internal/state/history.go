@@ -219,8 +219,7 @@ const maxHistoryHeaderSize = (MaxTrackedPrefixes + 1) * (kv.MaxKey + 256)
 //	| started stamp | clock | tracked at uv | restored at uv | n uv | n × (prefix, stamp) |
 func (h *History) save(w io.Writer) error {
 	b := wire.AppendVarint(history.AppendStamp(nil, h.started), int64(h.clock))
-	b = wire.AppendUvarint(wire.AppendUvarint(b, h.trackedAt), h.restoredAt)
-	b = wire.AppendUvarint(b, uint64(h.tracked.Len()))
+	b = wire.AppendUvarints(b, h.trackedAt, h.restoredAt, uint64(h.tracked.Len()))
 	for prefix, since := range h.tracked.All("", nil) {
 		b = history.AppendStamp(wire.AppendString(b, prefix), since)
 	}

@@ -188,19 +188,18 @@ func (b *batch) apply(index uint64, cmd []byte) (ok bool, data []byte, err error
 		b.level = max(b.level, l)
 	}
 	b.beginCommand(index, cmd, kind)
-	if kind == KindTxn {
+	switch kind {
+	case KindTxn:
 		ops, err := DecodeTxn(payload)
 		if err != nil {
 			return false, nil, err
 		}
 		out := b.applyTxn(index, ops)
 		return len(out.Errors) == 0, AppendOutcome(nil, out), nil
-	}
-	if kind == kindACL {
+	case kindACL:
 		data, err = b.applyACL(index, payload)
 		return true, data, err
-	}
-	if kind == kindBackup {
+	case kindBackup:
 		data, err = b.applyBackup(index, payload)
 		return true, data, err
 	}

@@ -114,9 +114,7 @@ func datacenterOf(s *catalog.State) (name string) {
 		if c := s.Check(n.Node, catalog.SerfHealth); c != nil && c.Status == catalog.Passing {
 			return n.Datacenter
 		}
-		if name == "" {
-			name = n.Datacenter
-		}
+		name = cmp.Or(name, n.Datacenter)
 	}
 	return name
 }
@@ -138,12 +136,7 @@ func (m *backupMerger) reportSessions() {
 // mergeQueries restores the prepared queries, except for those owned by sessions.
 func (m *backupMerger) mergeQueries() error {
 	current, backup := m.catalogState, m.saved.Catalog
-	name := func(q *catalog.Query) string {
-		if q.Name == "" {
-			return q.ID
-		}
-		return q.Name
-	}
+	name := func(q *catalog.Query) string { return cmp.Or(q.Name, q.ID) }
 	currentQueries, _ := current.Queries(nil)
 	for _, q := range currentQueries {
 		if savedQuery, _ := backup.Query(q.ID, nil); q.Session != "" && (savedQuery == nil || !sameQuery(*savedQuery, *q)) {

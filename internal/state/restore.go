@@ -127,7 +127,7 @@ func (u *Upload) apply(c restoreCommand) (*Upload, error) {
 	}
 	switch {
 	case u == nil || u.ID != c.id:
-		return u, errors.New("restore: this restore was aborted or superseded by another; start it again")
+		return u, errRestoreSuperseded
 	case c.op == restoreAbort:
 		return nil, nil
 	case c.number != u.received || len(c.data) == 0 || uint64(len(c.data)) > u.size-u.received:
@@ -171,7 +171,7 @@ func (b *batch) restore(index uint64, c restoreCommand) (err error) {
 		return err
 	}
 	if u == nil || u.ID != c.id {
-		return errors.New("restore: this restore was aborted or superseded by another; start it again")
+		return errRestoreSuperseded
 	}
 	b.upload = nil
 	saved, err := u.load(c.data)

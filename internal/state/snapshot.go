@@ -57,10 +57,7 @@ func SaveView(w io.Writer, v *View) error {
 		version = viewVersionWithSecurity
 	}
 	header := append([]byte(viewMagic), version)
-	header = wire.AppendUvarint(header, v.Index)
-	header = wire.AppendUvarint(header, v.Term)
-	header = wire.AppendUvarint(header, v.Autopilot.CreateIndex)
-	header = wire.AppendUvarint(header, v.Autopilot.ModifyIndex)
+	header = wire.AppendUvarints(header, v.Index, v.Term, v.Autopilot.CreateIndex, v.Autopilot.ModifyIndex)
 	header = appendAutopilotConfig(header, v.Autopilot.Config)
 	if version >= viewVersionWithLevel {
 		header = wire.AppendUvarint(append(header, byte(v.Level)), v.IndexOffset)
@@ -120,8 +117,7 @@ func (u *Upload) save(w io.Writer) error {
 	if u == nil {
 		u = &Upload{}
 	}
-	header := wire.AppendUvarint(wire.AppendUvarint(nil, u.ID), u.size)
-	_, err := w.Write(wire.AppendFrame(nil, wire.AppendUvarint(header, uint64(len(u.chunks)))))
+	_, err := w.Write(wire.AppendFrame(nil, wire.AppendUvarints(nil, u.ID, u.size, uint64(len(u.chunks)))))
 	for _, chunk := range u.chunks {
 		if err == nil {
 			_, err = w.Write(wire.AppendFrame(nil, chunk))

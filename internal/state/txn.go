@@ -142,8 +142,7 @@ func (s *stores) applyTxn(index uint64, ops []Operation) Outcome {
 func (s *stores) runOps(index uint64, ops []Operation, maxBytes int) Outcome {
 	o := opRunner{stores: s, index: index, remaining: maxBytes}
 	for i, op := range ops {
-		err := o.run(op)
-		if err != nil {
+		if err := o.run(op); err != nil {
 			o.errors = append(o.errors, OpError{i, TruncateErrText(err.Error())})
 		}
 	}
@@ -216,10 +215,7 @@ func (o *opRunner) readKey(op Operation) error {
 		}
 		return o.addEntry(e)
 	case VerbGetOrEmpty:
-		if e == nil {
-			e = &kv.Entry{Key: key}
-		}
-		return o.addEntry(e)
+		return o.addEntry(cmp.Or(e, &kv.Entry{Key: key}))
 	case VerbCheckNotExists:
 		if e != nil {
 			return fmt.Errorf("key %q exists", key)

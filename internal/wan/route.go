@@ -63,16 +63,8 @@ func (d *Directory) UnacceptedReason(name string) error {
 	if dc.Epoch > 0 && !slices.ContainsFunc(d.sightings, func(s sighting) bool { return dc.hasName(s.Datacenter) && s.Cluster != dc.Cluster }) {
 		return ErrMissedRecovery
 	}
-	return &UnacceptedClusterError{name}
-}
-
-// An UnacceptedClusterError reports that a cluster is waiting to be accepted for a
-// datacenter name, usually because the datacenter was rebuilt.
-type UnacceptedClusterError struct{ Datacenter string }
-
-// Error names the command that accepts the cluster.
-func (e *UnacceptedClusterError) Error() string {
-	return fmt.Sprintf("this name is used by a cluster that has not been accepted; if the datacenter was rebuilt, run 'praetor operator datacenter accept %s'", e.Datacenter)
+	return fmt.Errorf("this name is used by a cluster that has not been accepted; "+
+		"if the datacenter was rebuilt, run 'praetor operator datacenter accept %s'", name)
 }
 
 // A LoopError reports an attempt to forward a request a second time.

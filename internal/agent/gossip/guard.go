@@ -135,7 +135,11 @@ func (g *Guard) Keys() []keyring.Key {
 func (g *Guard) Encrypts() bool { return g.HasKeys() && !g.sendPlaintext }
 
 func newGuard(label string, log *slog.Logger) *Guard {
-	return &Guard{label: label, log: log, drops: map[string]*dropCounter{}}
+	g := &Guard{label: label, log: log, drops: map[string]*dropCounter{}}
+	for _, reason := range dropReasons {
+		g.drops[reason] = new(dropCounter)
+	}
+	return g
 }
 
 // MaxPlaintext returns the size of the largest message that fits in size bytes after
@@ -246,17 +250,13 @@ func (g *Guard) recordNonce(n keyring.Nonce) bool {
 // recordDrop counts a dropped message and logs it, at most once a minute for each
 // reason.
 func (g *Guard) recordDrop(from netip.AddrPort, err error) {
-	var dropErr *dropError
-	if !errors.As(err, &dropErr) {
+	dropErr, ok := errors.AsType[*dropError](err)
+	if !ok {
 		return
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	counter := g.drops[dropErr.reason]
-	if counter == nil {
-		counter = &dropCounter{}
-		g.drops[dropErr.reason] = counter
-	}
 	counter.total++
 	if dropErr.reason == dropReplay {
 		return // not logged: networks can also duplicate datagrams
@@ -271,11 +271,8 @@ func (g *Guard) Dropped() map[string]uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	all := map[string]uint64{}
-	for _, reason := range dropReasons {
-		all[reason] = 0
-		if d := g.drops[reason]; d != nil {
-			all[reason] = d.total
-		}
+	for reason, counter := range g.drops {
+		all[reason] = counter.total
 	}
 	return all
 }

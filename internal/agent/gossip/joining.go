@@ -16,6 +16,7 @@ import (
 	"praetor/internal/agenttags"
 	"praetor/internal/datadir"
 	"praetor/internal/iopolicy/join"
+	"praetor/internal/lib/slowlock"
 	"praetor/swim"
 )
 
@@ -119,8 +120,7 @@ func (p *Pool) JoinCluster(ctx context.Context, onContacted func()) error {
 	var wait time.Duration
 	for attempt := 1; len(targets) > 0; attempt++ {
 		n, failed, err := p.joinAny(ctx, targets)
-		var conflict *swim.ConflictError
-		rejected := errors.As(err, &conflict)
+		conflict, rejected := errors.AsType[*swim.ConflictError](err)
 		if !rejected && !slices.ContainsFunc(failed, mayBeServer) {
 			onContacted()
 		}
@@ -143,9 +143,7 @@ func (p *Pool) JoinCluster(ctx context.Context, onContacted func()) error {
 		wait = join.Backoff(wait, p.join.MaxInterval)
 		pause := p.jitter(wait)
 		p.log.Warn(msg, "retry_in", pause.Round(time.Millisecond), "error", err)
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !slowlock.Sleep(ctx, pause) {
 			return nil
 		}
 	}
@@ -172,12 +170,7 @@ func (p *Pool) mergeSplitPools(ctx context.Context, initial []string) {
 		targets = initial
 	}
 	aliases := map[netip.AddrPort]bool{} // addresses of members that are known under a different address
-	for {
-		select {
-		case <-time.After(p.jitter(p.join.MaxInterval)):
-		case <-ctx.Done():
-			return
-		}
+	for slowlock.Sleep(ctx, p.jitter(p.join.MaxInterval)) {
 		for _, addr := range p.missingAddrs(ctx, targets, aliases) {
 			if err := p.requestJoin(ctx, addr); err == nil {
 				aliases[addr] = true

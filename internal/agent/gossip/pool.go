@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -163,10 +164,8 @@ func (p *Pool) SetTags(ctx context.Context, tags map[string]string) (err error) 
 
 // Fire broadcasts a user event to the whole pool, including this agent.
 func (p *Pool) Fire(ctx context.Context, event swim.UserEvent) (fired swim.UserEvent, err error) {
-	if loopErr := p.Loop.Call(ctx, func(now time.Duration) { fired, err = p.core.Fire(now, event) }); loopErr != nil {
-		return fired, loopErr
-	}
-	return fired, err
+	loopErr := p.Loop.Call(ctx, func(now time.Duration) { fired, err = p.core.Fire(now, event) })
+	return fired, cmp.Or(loopErr, err)
 }
 
 // ApplyEffects applies the effects that the membership core produced. It never blocks.
@@ -256,10 +255,8 @@ func (p *Pool) handlePacket(from netip.AddrPort, b []byte) {
 }
 
 func (p *Pool) handleStream(ctx context.Context, from netip.AddrPort, b []byte) (reply []byte, err error) {
-	if e := p.Loop.Call(ctx, func(now time.Duration) { reply, err = p.core.StreamRequest(now, from, b) }); e != nil {
-		return nil, e
-	}
-	return reply, err
+	loopErr := p.Loop.Call(ctx, func(now time.Duration) { reply, err = p.core.StreamRequest(now, from, b) })
+	return reply, cmp.Or(loopErr, err)
 }
 
 func (p *Pool) handleStreamReply(id swim.StreamID, b []byte, err error) {
@@ -322,9 +319,6 @@ func (p *Pool) AddFailed(ctx context.Context, members []swim.Member) {
 }
 
 // ForceLeave changes the state of a failed member to left.
-func (p *Pool) ForceLeave(ctx context.Context, name string, prune bool) (err error) {
-	if e := p.Loop.Call(ctx, func(now time.Duration) { err = p.core.ForceLeave(now, name, prune) }); e != nil {
-		return e
-	}
-	return err
+func (p *Pool) ForceLeave(ctx context.Context, name string, prune bool) error {
+	return p.Loop.Do(ctx, func(now time.Duration) error { return p.core.ForceLeave(now, name, prune) })
 }

@@ -3,6 +3,7 @@
 package loop
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -166,4 +167,10 @@ func (l *Loop) Call(ctx context.Context, f func(now time.Duration)) error {
 	default:
 		return ErrStopped
 	}
+}
+
+// Do is like Call, but also returns the error of f.
+func (l *Loop) Do(ctx context.Context, f func(now time.Duration) error) (err error) {
+	callErr := l.Call(ctx, func(now time.Duration) { err = f(now) })
+	return cmp.Or(callErr, err)
 }

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"sync"
 	"time"
 
 	"praetor/internal/datadir"
@@ -86,8 +85,7 @@ func (r *Registry) restoreMaintenance(now time.Duration) error {
 			return err
 		}
 		err = r.state.AddCheck(now, d)
-		var unknown *localcatalog.UnknownError
-		if errors.As(err, &unknown) && !r.unusable.has(d.ServiceID) {
+		if _, unknown := errors.AsType[*localcatalog.UnknownError](err); unknown && !r.isUnusable(d.ServiceID) {
 			r.removeFiles(datadir.Maintenance, d.ServiceID) // the service was removed while the agent was down
 			return nil
 		}
@@ -95,32 +93,10 @@ func (r *Registry) restoreMaintenance(now time.Duration) error {
 	})
 }
 
-// unusableFiles is the set of definition files that cannot be used because they are
-// corrupt or were written by a newer release. Their services may be healthy, so their
-// catalog entries are retained.
-type unusableFiles struct {
-	mu    sync.Mutex
-	files map[string]bool
-}
-
-func (u *unusableFiles) set(file string, unusable bool) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.files == nil {
-		u.files = map[string]bool{}
-	}
-	if unusable {
-		u.files[file] = true
-	} else {
-		delete(u.files, file)
-	}
-}
-
-// has reports whether the file for the given service or check ID is unusable.
-func (u *unusableFiles) has(id string) bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return len(u.files) > 0 && u.files[fileName(id)]
+// isUnusable reports whether the file for the given service or check ID is unusable.
+func (r *Registry) isUnusable(id string) bool {
+	_, found := r.unusable.Load(fileName(id))
+	return found
 }
 
 // eachFile calls f with the contents of each definition file in dir. It logs unusable
@@ -136,7 +112,7 @@ func (r *Registry) eachFile(dir datadir.File, f func(b []byte) error) error {
 			err = f(b)
 		}
 		if err != nil {
-			r.unusable.set(file.Base(), true)
+			r.unusable.Store(file.Base(), true)
 			r.log.Error("agent: a stored definition is unusable, so its catalog entry is left unchanged; register it again or deregister it", "file", r.dir.Path(file), "error", err)
 		}
 	}
@@ -148,13 +124,13 @@ func (r *Registry) eachFile(dir datadir.File, f func(b []byte) error) error {
 // anything. Both run on the loop. The caller must hold r.definitionMu.
 func (r *Registry) storeAndApply(ctx context.Context, files []datadir.Content,
 	admit func() error, apply func(now time.Duration) error) error {
-	if err := r.runOnLoop(ctx, func(time.Duration) error { return admit() }); err != nil {
+	if err := r.loop.Do(ctx, func(time.Duration) error { return admit() }); err != nil {
 		return apiErr(err)
 	}
 	undo := r.backUp(files...)
 	err := r.saveFiles(files...)
 	if err == nil {
-		err = apiErr(r.runOnLoop(r.ctx, apply))
+		err = apiErr(r.loop.Do(r.ctx, apply))
 	}
 	if err != nil {
 		undo()
@@ -177,8 +153,8 @@ func (r *Registry) removeAndApply(dir datadir.File, id string, apply func(now ti
 		undo()
 		return fmt.Errorf("remove definition: %w", err)
 	}
-	err := r.runOnLoop(r.ctx, apply)
-	if err != nil && r.unusable.has(id) { // otherwise the file was absent or obsolete
+	err := r.loop.Do(r.ctx, apply)
+	if err != nil && r.isUnusable(id) { // otherwise the file was absent or obsolete
 		undo()
 	}
 	return apiErr(err)
@@ -242,7 +218,7 @@ func fileName(id string) string {
 func (r *Registry) removeFiles(dir datadir.File, ids ...string) {
 	var files []datadir.File
 	for _, id := range ids {
-		r.unusable.set(fileName(id), false)
+		r.unusable.Delete(fileName(id))
 		files = append(files, dir.Named(fileName(id)))
 	}
 	if err := r.dir.Remove(files...); err != nil {

@@ -54,11 +54,10 @@ func (r *Registry) Checks() []*catalog.Check {
 
 // apiErr converts an error from package localcatalog to an API error of the matching kind.
 func apiErr(err error) error {
-	var unknown *localcatalog.UnknownError
-	switch {
+	switch _, unknown := errors.AsType[*localcatalog.UnknownError](err); {
 	case err == nil, errors.Is(err, loop.ErrStopped), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return err
-	case errors.As(err, &unknown):
+	case unknown:
 		return api.NotFoundf("%v", err)
 	}
 	return api.Invalidf("%v", err)
@@ -180,7 +179,7 @@ func (r *Registry) DeregisterCheck(ctx context.Context, id string) error {
 
 // UpdateTTL implements api.Registry.
 func (r *Registry) UpdateTTL(ctx context.Context, id, status, output string) error {
-	return apiErr(r.runOnLoop(ctx, func(now time.Duration) error { return r.state.ReportTTL(now, id, status, output) }))
+	return apiErr(r.loop.Do(ctx, func(now time.Duration) error { return r.state.ReportTTL(now, id, status, output) }))
 }
 
 // Maintenance implements api.Registry.

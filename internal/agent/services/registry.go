@@ -73,7 +73,10 @@ type Registry struct {
 	// than the agent has.
 	definitionMu sync.Mutex
 	dir          *datadir.Dir
-	unusable     unusableFiles
+
+	// unusable has the names of the definition files that are corrupt or were written by
+	// a newer release. Their services may be healthy, so their catalog entries are retained.
+	unusable sync.Map
 
 	reportsDue chan struct{} // wakes persistReports
 
@@ -95,7 +98,7 @@ func New(ctx context.Context, c loop.Clock, o Options, services []localcatalog.S
 		tokens: o.Tokens, agentToken: o.AgentToken, reportsDue: make(chan struct{}, 1),
 	}
 	r.callCtx, r.cancelCalls = context.WithCancel(ctx)
-	o.Local.Unreadable = r.unusable.has
+	o.Local.Unreadable = r.isUnusable
 	r.state = localcatalog.New(c.Now(), o.Local)
 	r.loop.Tick, r.loop.Deadline, r.loop.Flush = r.state.Tick, r.state.Deadline, r.applyEffects
 	r.runner = probe.New(probe.Options{
@@ -135,15 +138,11 @@ func (r *Registry) Close() { r.runner.Close() }
 // ReloadDefinitions replaces the node metadata and the definitions from the config files.
 // It returns one error for each unusable definition.
 func (r *Registry) ReloadDefinitions(ctx context.Context, node catalog.Node, services []localcatalog.Service, checks []localcatalog.Check) (unusable []error, err error) {
-	var found []error // the loop may still write this after Call fails
 	err = r.loop.Call(ctx, func(now time.Duration) {
 		r.state.SetNode(node)
-		found = r.replaceFileDefinitions(now, services, checks)
+		unusable = r.replaceFileDefinitions(now, services, checks)
 	})
-	if err != nil {
-		return nil, err
-	}
-	return found, nil
+	return unusable, err
 }
 
 // SetDiscardOutput sets whether check output is omitted from the catalog.
@@ -299,14 +298,6 @@ func (r *Registry) callServers(c localcatalog.Call, write func(context.Context) 
 		r.waiters.timedOut = false
 		complete(now, c.ID, err)
 	})
-}
-
-// runOnLoop runs f on the loop and returns its error.
-func (r *Registry) runOnLoop(ctx context.Context, f func(now time.Duration) error) (err error) {
-	if e := r.loop.Call(ctx, func(now time.Duration) { err = f(now) }); e != nil {
-		return e
-	}
-	return err
 }
 
 // ResultError returns the error of a write: err if it is non-nil, and otherwise any

@@ -2,7 +2,8 @@
 //
 // A goroutine starts with a small stack, which the runtime doubles whenever it runs
 // out. Each doubling walks and adjusts every frame, so it is most expensive deep inside
-// a handler. For a short read, the doublings cost a third of the server's CPU time.
+// a handler. To measure the effect, use
+// 'go run ./cmd/bench -start -only kv-get -targets client'.
 package stack
 
 // reserveBytes makes the stack 16 KiB, the largest size that the runtime caches per

@@ -40,6 +40,14 @@ var (
 // AppendUvarint appends v as a varint of 1 to 10 bytes.
 func AppendUvarint(dst []byte, v uint64) []byte { return binary.AppendUvarint(dst, v) }
 
+// AppendUvarints appends each value as a varint.
+func AppendUvarints(dst []byte, values ...uint64) []byte {
+	for _, v := range values {
+		dst = binary.AppendUvarint(dst, v)
+	}
+	return dst
+}
+
 // AppendVarint appends v in zigzag encoding, which keeps small negative numbers short.
 func AppendVarint(dst []byte, v int64) []byte { return binary.AppendVarint(dst, v) }
 
@@ -160,19 +168,11 @@ func (r *Reader) Count(size int) int {
 // shares memory with the message; clone it to keep it longer.
 func (r *Reader) Bytes(limit int) []byte {
 	n := r.Uvarint()
-	switch {
-	case r.err != nil:
-		return nil
-	case n > uint64(limit):
+	if n > uint64(limit) {
 		r.Fail(fmt.Errorf("%w: %d bytes, at most %d", ErrTooLong, n, limit))
 		return nil
-	case n > uint64(len(r.b)):
-		r.Fail(ErrShort)
-		return nil
 	}
-	b := r.b[:n:n]
-	r.b = r.b[n:]
-	return b
+	return r.Next(int(n))
 }
 
 // String reads a length-prefixed string of at most limit bytes.

@@ -26,10 +26,7 @@ const maxHeaderBytes = 64 << 10
 // httpCheck sends the request and maps the response code to a check status. It follows
 // up to ten redirects, unless the definition disables them.
 func (pr prober) httpCheck(ctx context.Context, p *localcatalog.Probe, limit int) (status, output string) {
-	method := p.Request.Method
-	if method == "" {
-		method = http.MethodGet
-	}
+	method := cmp.Or(p.Request.Method, http.MethodGet)
 	req, err := http.NewRequestWithContext(ctx, method, p.Target, strings.NewReader(p.Request.Body))
 	if err != nil {
 		return catalog.Critical, err.Error()

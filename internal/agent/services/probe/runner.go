@@ -12,6 +12,7 @@ import (
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/network"
 	"praetor/internal/lib/redact"
+	"praetor/internal/lib/slowlock"
 	"praetor/internal/localcatalog"
 )
 
@@ -125,19 +126,12 @@ func (r *Runner) Close() {
 
 // loop runs one check repeatedly until ctx is done.
 func (r *Runner) loop(ctx context.Context, def localcatalog.Check) {
-	timer := time.NewTimer(r.opt.Rand.Duration(min(def.Probe.Interval, maxInitialDelay)))
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
+	for wait := r.opt.Rand.Duration(min(def.Probe.Interval, maxInitialDelay)); slowlock.Sleep(ctx, wait); {
 		start := time.Now()
 		if !r.run(ctx, def) {
 			return
 		}
-		timer.Reset(max(0, def.Probe.Interval-time.Since(start)))
+		wait = def.Probe.Interval - time.Since(start)
 	}
 }
 
