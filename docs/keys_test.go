@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"praetor/internal/agent/config"
+	"praetor/internal/agent/config/schema"
 	"praetor/internal/dev/script"
 )
 
@@ -16,15 +16,15 @@ import (
 // others. -rewrite also adds a row for each new key, and the test fails until that row
 // has a description.
 func TestManualListsEveryConfigKey(t *testing.T) {
-	var agent, definitions []config.Key
-	for _, k := range config.Keys() {
+	var agent, definitions []schema.Key
+	for _, k := range schema.Keys() {
 		if strings.HasPrefix(k.Name, "service.") || strings.HasPrefix(k.Name, "check.") {
 			definitions = append(definitions, k)
 		} else {
 			agent = append(agent, k)
 		}
 	}
-	for file, keys := range map[string][]config.Key{"manual/configuration.md": agent, "manual/services.md": definitions} {
+	for file, keys := range map[string][]schema.Key{"manual/configuration.md": agent, "manual/services.md": definitions} {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -45,8 +45,8 @@ func TestManualListsEveryConfigKey(t *testing.T) {
 //	| key | form | default | reload | what it does |
 //	| variants | meaning |
 //	| no effect | why |
-func updateKeyTables(text string, keys []config.Key) string {
-	unlisted := map[string]config.Key{}
+func updateKeyTables(text string, keys []schema.Key) string {
+	unlisted := map[string]schema.Key{}
 	ignored := map[string][]string{} // keys that have no effect, grouped by reason
 	for _, k := range keys {
 		if k.IgnoredBecause == "" {
@@ -105,7 +105,7 @@ func updateKeyTables(text string, keys []config.Key) string {
 }
 
 // keyRow formats the row for k in a table with the given header.
-func keyRow(header []string, k config.Key, description string) string {
+func keyRow(header []string, k schema.Key, description string) string {
 	cells := make([]string, len(header))
 	for i, column := range header {
 		switch column {

@@ -13,6 +13,7 @@ import (
 
 	"praetor/api"
 	"praetor/internal/agent/config"
+	"praetor/internal/agent/config/schema"
 	"praetor/internal/agent/services/definition"
 	"praetor/internal/localcatalog"
 )
@@ -112,7 +113,7 @@ func TestEveryDefinitionFieldHasSampleAndConfigKey(t *testing.T) {
 	fold := func(s string) string { return strings.ToLower(strings.ReplaceAll(s, "_", "")) }
 	samples := map[string]string{"service": fold(fmt.Sprint(serviceSamples, `"@name"`)), "check": fold(fmt.Sprint(checkSamples))}
 	listed := map[string]bool{}
-	for _, k := range config.Keys() {
+	for _, k := range schema.Keys() {
 		if path := strings.Split(fold(k.Name), "."); len(path) > 1 && samples[path[0]] != "" {
 			listed[path[0]+"."+path[1]] = true
 			if k.IgnoredBecause == "" && path[1] != "token" && !strings.Contains(samples[path[0]], `"@`+path[1]+`"`) {

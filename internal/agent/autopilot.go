@@ -13,7 +13,7 @@ import (
 // settings. It uses check-and-set with index 0 so that it cannot overwrite an
 // operator's concurrent change.
 func (a *serverAgent) initAutopilot(ctx context.Context) {
-	initial := a.cfg.Autopilot.StateConfig()
+	initial := a.cfg.Autopilot.AutopilotConfig
 	for {
 		if stored := a.driver.View().Autopilot; stored.ModifyIndex > 0 {
 			if stored.Config != initial {

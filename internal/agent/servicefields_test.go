@@ -15,6 +15,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/agent/config"
+	"praetor/internal/agent/config/schema"
 	"praetor/internal/apitypes"
 )
 
@@ -104,7 +105,7 @@ func loadServiceFile(t *testing.T, fields []serviceField) *config.Config {
 			continue
 		}
 		services = append(services, map[string]any{"name": "file-" + f.name, f.name: f.value})
-		if !slices.ContainsFunc(config.Keys(), func(k config.Key) bool {
+		if !slices.ContainsFunc(schema.Keys(), func(k schema.Key) bool {
 			return strings.HasPrefix(apitypes.FoldName(k.Name)+".", apitypes.FoldName("service."+f.name+"."))
 		}) {
 			t.Errorf("serviceKeys in package config has no key for %s", f.name)

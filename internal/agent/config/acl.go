@@ -73,7 +73,7 @@ func (b *builder) aclKeys() table {
 }
 
 // renamed wraps s for a deprecated key, and warns that the key is now called newName.
-func renamed(newName string, s setting) setting {
+func renamed(newName string, s Setting) Setting {
 	set := s.set
 	s.set = func(d *decoder, v *hcl.Value) {
 		d.warn(v.Offset, "is a deprecated name for %s", newName)
@@ -82,15 +82,15 @@ func renamed(newName string, s setting) setting {
 	return s
 }
 
-func (a *ACL) defaultPolicySetting() setting { return oneOf(&a.DefaultPolicy, "allow", "deny") }
+func (a *ACL) defaultPolicySetting() Setting { return oneOf(&a.DefaultPolicy, "allow", "deny") }
 
-func (a *ACL) downPolicySetting() setting {
+func (a *ACL) downPolicySetting() Setting {
 	return oneOf(&a.DownPolicy, string(acl.DownExtend), string(acl.DownAsync), string(acl.DownDeny), string(acl.DownAllow))
 }
 
 // oneOf returns a setting for a string that must be empty or one of choices, ignoring
 // case.
-func oneOf(p *string, choices ...string) setting {
+func oneOf(p *string, choices ...string) Setting {
 	return parsed(p, func(s string) error {
 		if *p = strings.ToLower(s); s != "" && !slices.Contains(choices, *p) {
 			return fmt.Errorf("%q is not one of %s", s, strings.Join(choices, ", "))
@@ -101,7 +101,7 @@ func oneOf(p *string, choices ...string) setting {
 
 // tokenSetting returns the setting for the token with purpose p. finishACL validates
 // the token.
-func (a *ACL) tokenSetting(p access.Purpose) setting {
+func (a *ACL) tokenSetting(p access.Purpose) Setting {
 	return secret(parsed(nil, func(s string) error { a.setToken(p, s); return nil }))
 }
 

@@ -194,7 +194,7 @@ func checkDistinctKeys(t *testing.T, prefix string, keys table) {
 			t.Errorf("keys %q and %q differ only in case or underscores", prefix+key, prefix+other)
 		}
 		seen[foldKey(key)] = key
-		checkDistinctKeys(t, prefix+key+".", s.keys)
+		checkDistinctKeys(t, prefix+key+".", s.Keys)
 	}
 }
 

@@ -31,19 +31,19 @@ type decoder struct {
 // decoder.
 type setter func(*decoder, *hcl.Value)
 
-// A setting describes one configuration key and how to store its value.
-type setting struct {
+// A Setting describes one configuration key and how to store its value.
+type Setting struct {
 	set            setter
-	form           string // type of the value, such as "string"
-	field          any    // pointer to the destination; nil if there is no single field
-	keys           table  // nested keys, for an object
-	ignoredBecause string // why the key has no effect; "" if it has one
+	Form           string // type of the value, such as "string"
+	Field          any    // pointer to the destination; nil if there is no single field
+	Keys           table  // nested keys, for an object
+	IgnoredBecause string // why the key has no effect; "" if it has one
 	secret         bool   // the value must not appear in messages
 }
 
 // A table maps the keys of an object to their settings. Together, the tables form the
 // complete schema.
-type table map[string]setting
+type table map[string]Setting
 
 // fail records an error about a key or value. It redacts the message, because the input
 // may be a misplaced secret.
@@ -139,20 +139,20 @@ func didYouMean(key string, t table) string {
 	return spelling.DidYouMean(foldKey(key), slices.Sorted(maps.Keys(t)), foldKey)
 }
 
-func object(t table) setting {
-	return setting{form: "object", keys: t, set: func(d *decoder, v *hcl.Value) { d.object(v, t) }}
+func object(t table) Setting {
+	return Setting{Form: "object", Keys: t, set: func(d *decoder, v *hcl.Value) { d.object(v, t) }}
 }
 
-func text(p *string) setting {
-	return setting{form: "string", field: p, set: func(d *decoder, v *hcl.Value) {
+func text(p *string) Setting {
+	return Setting{Form: "string", Field: p, set: func(d *decoder, v *hcl.Value) {
 		if d.expectKind(v, hcl.String) {
 			*p = v.Text
 		}
 	}}
 }
 
-func boolean(p *bool) setting {
-	return setting{form: "boolean", field: p, set: func(d *decoder, v *hcl.Value) {
+func boolean(p *bool) Setting {
+	return Setting{Form: "boolean", Field: p, set: func(d *decoder, v *hcl.Value) {
 		if d.expectKind(v, hcl.Bool) {
 			*p = v.True
 		}
@@ -160,8 +160,8 @@ func boolean(p *bool) setting {
 }
 
 // optionalBool is like boolean, for a setting that has no fixed default.
-func optionalBool(p **bool) setting {
-	return setting{form: "boolean", set: func(d *decoder, v *hcl.Value) {
+func optionalBool(p **bool) Setting {
+	return Setting{Form: "boolean", set: func(d *decoder, v *hcl.Value) {
 		if d.expectKind(v, hcl.Bool) {
 			*p = &v.True
 		}
@@ -171,7 +171,7 @@ func optionalBool(p **bool) setting {
 // number returns a setting for an integer. An out-of-range value is not worth stopping
 // the agent for, so it is clamped with a warning. If the value is zero or negative and
 // lo is positive, the current value (usually the default) is kept instead.
-func number(p *int, lo, hi int) setting {
+func number[T int | uint32 | uint64](p *T, lo, hi int) Setting {
 	return integer(p, func(d *decoder, v *hcl.Value, n int) {
 		if warning := storeClamped(p, n, lo, hi); warning != "" {
 			d.warn(v.Offset, "%s", warning)
@@ -181,11 +181,11 @@ func number(p *int, lo, hi int) setting {
 
 // storeClamped sets *p to n, adjusted as described at [number]. It returns a warning if
 // the stored value differs from n.
-func storeClamped(p *int, n, lo, hi int) (warning string) {
-	if n > 0 || lo <= 0 || *p < lo {
-		*p = min(max(n, lo), hi)
+func storeClamped[T int | uint32 | uint64](p *T, n, lo, hi int) (warning string) {
+	if n > 0 || lo <= 0 || int(*p) < lo {
+		*p = T(min(max(n, lo), hi))
 	}
-	if *p != n {
+	if int(*p) != n {
 		warning = fmt.Sprintf("%d is not between %d and %d; using %d", n, lo, hi, *p)
 	}
 	return warning
@@ -193,7 +193,7 @@ func storeClamped(p *int, n, lo, hi int) (warning string) {
 
 // strictNumber returns a setting for an integer that must not be clamped, such as a
 // port. An out-of-range value is an error.
-func strictNumber(p *int, lo, hi int) setting {
+func strictNumber(p *int, lo, hi int) Setting {
 	return integer(p, func(d *decoder, v *hcl.Value, n int) {
 		if n < lo || n > hi {
 			d.fail(v.Offset, "expected an integer from %d to %d, found %s", lo, hi, v.Text)
@@ -203,8 +203,8 @@ func strictNumber(p *int, lo, hi int) setting {
 	})
 }
 
-func integer(p *int, set func(*decoder, *hcl.Value, int)) setting {
-	return setting{form: "integer", field: p, set: func(d *decoder, v *hcl.Value) {
+func integer(p any, set func(*decoder, *hcl.Value, int)) Setting {
+	return Setting{Form: "integer", Field: p, set: func(d *decoder, v *hcl.Value) {
 		if !d.expectKind(v, hcl.Number) {
 			return
 		}
@@ -220,8 +220,8 @@ func integer(p *int, set func(*decoder, *hcl.Value, int)) setting {
 
 // rate returns a setting for a number of requests per second. A negative number means
 // no limit.
-func rate(p *float64) setting {
-	return setting{form: "number", field: p, set: func(d *decoder, v *hcl.Value) {
+func rate(p *float64) Setting {
+	return Setting{Form: "number", Field: p, set: func(d *decoder, v *hcl.Value) {
 		if !d.expectKind(v, hcl.Number) {
 			return
 		}
@@ -238,19 +238,8 @@ func rate(p *float64) setting {
 	}}
 }
 
-// seconds returns a setting for a whole number of seconds.
-func seconds(p *uint32) setting {
-	n := 0
-	read := number(&n, 0, 1<<31-1)
-	return setting{form: "integer", field: p, set: func(d *decoder, v *hcl.Value) {
-		n = int(*p)
-		read.set(d, v)
-		*p = uint32(n)
-	}}
-}
-
-func duration(p *time.Duration) setting {
-	return setting{form: "duration", field: p, set: func(d *decoder, v *hcl.Value) {
+func duration(p *time.Duration) Setting {
+	return Setting{Form: "duration", Field: p, set: func(d *decoder, v *hcl.Value) {
 		if v.Kind == hcl.Number {
 			d.fail(v.Offset, "expected a duration with a unit, such as \"%ss\", found %v", v.Text, v)
 			return
@@ -271,8 +260,8 @@ func duration(p *time.Duration) setting {
 }
 
 // stringList returns a setting that appends a list of strings to *p.
-func stringList(p *[]string) setting {
-	return listOf(setting{form: "string", set: func(d *decoder, v *hcl.Value) {
+func stringList(p *[]string) Setting {
+	return listOf(Setting{Form: "string", set: func(d *decoder, v *hcl.Value) {
 		if isNull(v) || d.expectKind(v, hcl.String) {
 			*p = append(*p, v.Text)
 		}
@@ -285,9 +274,9 @@ func isNull(v *hcl.Value) bool { return v.Kind == hcl.Null }
 
 // listOf returns a setting that applies item to each element of a list. A single object
 // is accepted as a list of one.
-func listOf(item setting) setting {
-	return setting{form: "list of " + item.form + "s", keys: item.keys, set: func(d *decoder, v *hcl.Value) {
-		if v.Block || v.Kind == hcl.Object && item.form == "object" {
+func listOf(item Setting) Setting {
+	return Setting{Form: "list of " + item.Form + "s", Keys: item.Keys, set: func(d *decoder, v *hcl.Value) {
+		if v.Block || v.Kind == hcl.Object && item.Form == "object" {
 			v = &hcl.Value{Kind: hcl.List, Offset: v.Offset, Items: []*hcl.Value{v}}
 		}
 		if !d.expectKind(v, hcl.List) {
@@ -301,8 +290,8 @@ func listOf(item setting) setting {
 
 // mapSetting returns a setting that calls set for each member of an object with
 // arbitrary keys.
-func mapSetting(form string, set func(d *decoder, key string, v *hcl.Value)) setting {
-	return setting{form: form, set: func(d *decoder, v *hcl.Value) {
+func mapSetting(form string, set func(d *decoder, key string, v *hcl.Value)) Setting {
+	return Setting{Form: form, set: func(d *decoder, v *hcl.Value) {
 		if v = mergeBlocks(v); !d.expectKind(v, hcl.Object) {
 			return
 		}
@@ -312,7 +301,7 @@ func mapSetting(form string, set func(d *decoder, key string, v *hcl.Value)) set
 	}}
 }
 
-func stringMap(p *map[string]string) setting {
+func stringMap(p *map[string]string) Setting {
 	return mapSetting("pairs of strings", func(d *decoder, key string, v *hcl.Value) {
 		if isNull(v) || d.expectKind(v, hcl.String) {
 			if *p == nil {
@@ -324,10 +313,10 @@ func stringMap(p *map[string]string) setting {
 }
 
 // parsed returns a setting that passes a string to set and reports its error. field
-// points to the variable that set assigns, so that [Keys] can show its default. It is
+// points to the variable that set assigns, so that the manual can show its default. It is
 // nil if the variable does not print like the configured value.
-func parsed(field any, set func(string) error) setting {
-	return setting{form: "string", field: field, set: func(d *decoder, v *hcl.Value) {
+func parsed(field any, set func(string) error) Setting {
+	return Setting{Form: "string", Field: field, set: func(d *decoder, v *hcl.Value) {
 		if d.expectKind(v, hcl.String) {
 			if err := set(v.Text); err != nil {
 				d.fail(v.Offset, "%v", err)
@@ -337,9 +326,9 @@ func parsed(field any, set func(string) error) setting {
 }
 
 // unsupported returns a setting that warns that a Consul key has no effect in Praetor.
-func unsupported(reason string) setting {
-	return setting{ignoredBecause: reason, set: func(d *decoder, v *hcl.Value) { d.warn(v.Offset, "has no effect: %s", reason) }}
+func unsupported(reason string) Setting {
+	return Setting{IgnoredBecause: reason, set: func(d *decoder, v *hcl.Value) { d.warn(v.Offset, "has no effect: %s", reason) }}
 }
 
 // ignored is the setting for keys that request behavior that is always enabled.
-var ignored = setting{ignoredBecause: "this behavior is always enabled", set: func(*decoder, *hcl.Value) {}}
+var ignored = Setting{IgnoredBecause: "this behavior is always enabled", set: func(*decoder, *hcl.Value) {}}

@@ -37,7 +37,7 @@ type parsedCheck struct {
 // withKeys adds the space-separated keys to t, all with setting s, and returns t. Keys
 // without a setter are parsed by package api, and are listed only for the manual,
 // spelling suggestions and secret masking.
-func (t table) withKeys(s setting, keys string) table {
+func (t table) withKeys(s Setting, keys string) table {
 	for key := range strings.FieldsSeq(keys) {
 		t[key] = s
 	}
@@ -45,8 +45,8 @@ func (t table) withKeys(s setting, keys string) table {
 }
 
 func serviceKeys(service *parsedService) table {
-	appendTo := func(list *[]parsedCheck) setting {
-		return setting{form: "object", set: func(d *decoder, v *hcl.Value) {
+	appendTo := func(list *[]parsedCheck) Setting {
+		return Setting{Form: "object", set: func(d *decoder, v *hcl.Value) {
 			if v.Kind == hcl.Object && isBlank(v) || isNull(v) {
 				d.warn(v.Offset, "is empty, so no check is defined")
 			} else if c, ok := readCheck(d, v); ok {
@@ -55,18 +55,18 @@ func serviceKeys(service *parsedService) table {
 		}}
 	}
 	return table{
-		"tags":                {form: "list of strings"},
-		"port":                {form: "integer"},
-		"meta":                {form: "pairs of strings"},
-		"weights":             {form: "object", keys: table{}.withKeys(setting{form: "integer"}, "passing warning")},
-		"tagged_addresses":    {form: "pairs of addresses"},
-		"enable_tag_override": {form: "boolean"},
+		"tags":                {Form: "list of strings"},
+		"port":                {Form: "integer"},
+		"meta":                {Form: "pairs of strings"},
+		"weights":             {Form: "object", Keys: table{}.withKeys(Setting{Form: "integer"}, "passing warning")},
+		"tagged_addresses":    {Form: "pairs of addresses"},
+		"enable_tag_override": {Form: "boolean"},
 		"check":               oneOrMore(appendTo(&service.checks)),
 		"checks":              listOf(appendTo(&service.extraChecks)),
 		"token":               secret(text(&service.token)),
 		"socket_path":         unsupported("services support only an address and a port"),
 		"ports":               unsupported("a service can have only one port"),
-	}.withKeys(setting{form: "string"}, "id name address kind").
+	}.withKeys(Setting{Form: "string"}, "id name address kind").
 		withKeys(unsupported(noTenant), "namespace partition locality").
 		withKeys(unsupported(noMesh), "connect proxy proxy_destination native")
 }
@@ -74,21 +74,21 @@ func serviceKeys(service *parsedService) table {
 func checkKeys(check *parsedCheck) table {
 	const noOSService = "os_service checks are not supported: use args with a command that queries the service manager"
 	return table{
-		"header":     secret(setting{form: "pairs of lists"}),
+		"header":     secret(Setting{Form: "pairs of lists"}),
 		"token":      secret(text(&check.token)),
 		"proxy_http": unsupported(noMesh),
-		"os_service": {ignoredBecause: noOSService, set: func(_ *decoder, v *hcl.Value) {
+		"os_service": {IgnoredBecause: noOSService, set: func(_ *decoder, v *hcl.Value) {
 			if v.True || v.Kind != hcl.Bool && !isBlank(v) { // ignore a blank value: some clients send every key
 				check.err = errors.New(noOSService)
 			}
 		}},
-	}.withKeys(setting{form: "string"}, `id check_id name notes service_id status http tcp udp grpc h2ping
+	}.withKeys(Setting{Form: "string"}, `id check_id name notes service_id status http tcp udp grpc h2ping
 			alias_service alias_node method tls_server_name docker_container_id shell`).
-		withKeys(secret(setting{form: "string"}), "script body").
-		withKeys(secret(setting{form: "list of strings"}), "args script_args").
-		withKeys(setting{form: "boolean"}, "tls_skip_verify grpc_use_tls h2ping_use_tls tcp_use_tls disable_redirects").
-		withKeys(setting{form: "duration"}, "ttl interval timeout deregister_critical_service_after").
-		withKeys(setting{form: "integer"}, "success_before_passing failures_before_warning failures_before_critical output_max_size").
+		withKeys(secret(Setting{Form: "string"}), "script body").
+		withKeys(secret(Setting{Form: "list of strings"}), "args script_args").
+		withKeys(Setting{Form: "boolean"}, "tls_skip_verify grpc_use_tls h2ping_use_tls tcp_use_tls disable_redirects").
+		withKeys(Setting{Form: "duration"}, "ttl interval timeout deregister_critical_service_after").
+		withKeys(Setting{Form: "integer"}, "success_before_passing failures_before_warning failures_before_critical output_max_size").
 		withKeys(unsupported(noTenant), "namespace partition")
 }
 
@@ -138,18 +138,18 @@ func (d *decoder) definition(v *hcl.Value, def json.Unmarshaler, t table) bool {
 		key, listed := t.find(m.Key)
 		if !listed && setField(def, m.Key, &hcl.Value{}) == nil { // test whether def knows the key; a null value changes nothing
 			// The key is not in t, so assume that its value may be a secret.
-			key, t[m.Key] = m.Key, setting{secret: true}
+			key, t[m.Key] = m.Key, Setting{secret: true}
 		}
-		if s, ok := t[key]; ok && (s.set == nil || d.forAPI && s.ignoredBecause != "") {
+		if s, ok := t[key]; ok && (s.set == nil || d.forAPI && s.IgnoredBecause != "") {
 			s.set = func(d *decoder, v *hcl.Value) {
-				if s.form == "object" || strings.HasPrefix(s.form, "pairs") {
+				if s.Form == "object" || strings.HasPrefix(s.Form, "pairs") {
 					if v = mergeBlocks(v); v.Kind == hcl.List && isBlank(v) { // an empty list means zero blocks
 						return
 					}
 				}
 				// A bare number is in nanoseconds. If it is below a millisecond, the
 				// unit was probably forgotten.
-				if n, _ := strconv.ParseFloat(v.Text, 64); s.form == "duration" && v.Kind == hcl.Number && n != 0 && n < 1e6 && !d.forAPI {
+				if n, _ := strconv.ParseFloat(v.Text, 64); s.Form == "duration" && v.Kind == hcl.Number && n != 0 && n < 1e6 && !d.forAPI {
 					d.fail(v.Offset, "expected a duration with a unit, such as \"%ss\", found %v", v.Text, v)
 				} else if err := setField(def, key, v); err != nil {
 					d.fail(v.Offset, "%s", strings.TrimPrefix(err.Error(), key+": "))
@@ -184,7 +184,7 @@ func ReadServices(name string) (services []api.ServiceDefinition, hasChecks bool
 	if err != nil {
 		return nil, false, nil, err
 	}
-	read := oneOrMore(setting{form: "object", set: func(d *decoder, v *hcl.Value) {
+	read := oneOrMore(Setting{Form: "object", set: func(d *decoder, v *hcl.Value) {
 		r, _ := readService(d, v)
 		services = append(services, r.def)
 	}})

@@ -299,7 +299,7 @@ func similarFlag(message string) string {
 	known := table{}
 	for _, g := range flagGroups {
 		for _, o := range g.options {
-			known[o.names[0]] = setting{}
+			known[o.names[0]] = Setting{}
 		}
 	}
 	return strings.ReplaceAll(didYouMean(name, known), `"`, "")

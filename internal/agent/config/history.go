@@ -33,8 +33,8 @@ const (
 )
 
 // history returns the setting for the history block.
-func (b *builder) history() setting {
-	retention := func(p *time.Duration) setting {
+func (b *builder) history() Setting {
+	retention := func(p *time.Duration) Setting {
 		s := duration(p)
 		s.set = func(d *decoder, v *hcl.Value) {
 			if duration(p).set(d, v); *p < minRetention || *p > maxRetention {

@@ -45,6 +45,9 @@ type builder struct {
 	acl                           aclBuilder
 }
 
+// Schema returns the settings of a configuration file, which point to their defaults.
+func Schema() map[string]Setting { return defaults().keys() }
+
 // keys returns the schema of a configuration file.
 func (b *builder) keys() table {
 	t := table{
@@ -123,33 +126,28 @@ func (b *builder) keys() table {
 	maps.Copy(t, b.aclKeys())
 	maps.Copy(t, b.joinKeys())
 	maps.Copy(t, b.logKeys())
-	t.addUnsupported()
+	for key, reason := range unsupportedKeys {
+		t[key] = unsupported(reason)
+	}
+	for _, key := range ignoredKeys {
+		t[key] = ignored
+	}
 	return t
 }
 
 // definitionKeys returns the keys for services, checks and watches, which a file may
 // define many times. Each definition is decoded separately, so the nested keys are
-// listed here only for [Keys].
+// listed here only for [Schema].
 func (b *builder) definitionKeys() table {
-	check := setting{form: "object", keys: checkKeys(new(parsedCheck)), set: b.check}
-	service := setting{form: "object", keys: serviceKeys(new(parsedService)), set: b.service}
+	check := Setting{Form: "object", Keys: checkKeys(new(parsedCheck)), set: b.check}
+	service := Setting{Form: "object", Keys: serviceKeys(new(parsedService)), set: b.service}
 	watch := newWatch()
 	return table{
 		"service":  oneOrMore(service),
 		"services": listOf(service),
 		"check":    oneOrMore(check),
 		"checks":   listOf(check),
-		"watches":  listOf(setting{form: "object", keys: watchKeys(&watch), set: b.watch}),
-	}
-}
-
-// addUnsupported adds the Consul keys that have no effect in Praetor.
-func (t table) addUnsupported() {
-	for _, key := range slices.Sorted(maps.Keys(unsupportedKeys)) {
-		t[key] = unsupported(unsupportedKeys[key])
-	}
-	for _, key := range ignoredKeys {
-		t[key] = ignored
+		"watches":  listOf(Setting{Form: "object", Keys: watchKeys(&watch), set: b.watch}),
 	}
 }
 
@@ -225,7 +223,7 @@ func (b *builder) performanceKeys() table {
 }
 
 func (b *builder) limitKeys() table {
-	t := table{
+	return table{
 		"http_max_conns_per_client": number(&b.Limits.HTTPConns, 0, 1<<20),
 		"http_max_blocking_queries": number(&b.Limits.BlockingQueries, 1, 1<<20),
 		"kv_max_value_size":         number(&b.Limits.KVValueBytes, 1, kv.MaxValue),
@@ -235,14 +233,8 @@ func (b *builder) limitKeys() table {
 			"read_rate":  rate(&b.Limits.Rate.Read),
 			"write_rate": rate(&b.Limits.Rate.Write),
 		}),
-	}
-	for _, key := range []string{
-		"https_handshake_timeout", "rpc_handshake_timeout", "rpc_client_timeout", "rpc_max_conns_per_client",
-		"rpc_rate", "rpc_max_burst",
-	} {
-		t[key] = unsupported("this limit is not configurable")
-	}
-	return t
+	}.withKeys(unsupported("this limit is not configurable"), `https_handshake_timeout rpc_handshake_timeout
+		rpc_client_timeout rpc_max_conns_per_client rpc_rate rpc_max_burst`)
 }
 
 // maxTxnBody caps limits.txn_max_req_len, because a transaction must fit in one log
@@ -273,7 +265,7 @@ func (b *builder) socketKeys() table {
 }
 
 func (b *builder) telemetryKeys() table {
-	t := table{
+	return table{
 		"statsd_address":      text(&b.Telemetry.Statsd),
 		"statsite_address":    text(&b.Telemetry.Statsite),
 		"dogstatsd_addr":      text(&b.Telemetry.DogStatsd),
@@ -282,7 +274,7 @@ func (b *builder) telemetryKeys() table {
 		"disable_hostname":    boolean(&b.Telemetry.NoHostname),
 		"enable_host_metrics": boolean(&b.Telemetry.HostMetrics),
 		"filter_default":      boolean(&b.Telemetry.FilterDefault),
-		"prefix_filter": listOf(setting{form: "string", set: func(d *decoder, v *hcl.Value) {
+		"prefix_filter": listOf(Setting{Form: "string", set: func(d *decoder, v *hcl.Value) {
 			switch {
 			case !isNull(v) && !d.expectKind(v, hcl.String):
 			case strings.HasPrefix(v.Text, "+"), strings.HasPrefix(v.Text, "-"):
@@ -291,7 +283,7 @@ func (b *builder) telemetryKeys() table {
 				d.warn(v.Offset, "has no effect: a filter must start with + to allow metrics or - to block them")
 			}
 		}}),
-		"retry_failed_connection": {ignoredBecause: ignored.ignoredBecause, set: func(d *decoder, v *hcl.Value) {
+		"retry_failed_connection": {IgnoredBecause: ignored.IgnoredBecause, set: func(d *decoder, v *hcl.Value) {
 			retry := true
 			if boolean(&retry).set(d, v); !retry {
 				d.warn(v.Offset, "has no effect: an unreachable sink is always retried and never stops the agent")
@@ -301,16 +293,10 @@ func (b *builder) telemetryKeys() table {
 		"statsite_prefix":                   unsupported("use telemetry.metrics_prefix"),
 		"disable_compat_1.9":                ignored,
 		"disable_per_tenancy_usage_metrics": ignored,
-	}
-	for _, key := range []string{
-		"circonus_api_token", "circonus_api_app", "circonus_api_url", "circonus_submission_interval",
-		"circonus_submission_url", "circonus_check_id", "circonus_check_force_metric_activation",
-		"circonus_check_instance_id", "circonus_check_search_tag", "circonus_check_display_name",
-		"circonus_check_tags", "circonus_broker_id", "circonus_broker_select_tag",
-	} {
-		t[key] = unsupported("read metrics from /v1/agent/metrics, or set statsd_address")
-	}
-	return t
+	}.withKeys(unsupported("read metrics from /v1/agent/metrics, or set statsd_address"), `circonus_api_token
+		circonus_api_app circonus_api_url circonus_submission_interval circonus_submission_url circonus_check_id
+		circonus_check_force_metric_activation circonus_check_instance_id circonus_check_search_tag
+		circonus_check_display_name circonus_check_tags circonus_broker_id circonus_broker_select_tag`)
 }
 
 // aliasedUIKeys returns the ui_config keys that also have a legacy top-level name.
@@ -320,7 +306,7 @@ func (b *builder) aliasedUIKeys() table {
 
 // legacyUI returns the setting for the legacy name of a ui_config key. The new name
 // takes precedence, regardless of order.
-func (b *builder) legacyUI(key string) setting {
+func (b *builder) legacyUI(key string) Setting {
 	s := b.aliasedUIKeys()[key]
 	set := s.set
 	s.set = func(d *decoder, v *hcl.Value) {
@@ -343,10 +329,8 @@ func (b *builder) uiKeys() table {
 		}
 		t[key] = s
 	}
-	for _, key := range []string{"metrics_provider", "metrics_proxy", "metrics_provider_files", "metrics_provider_options_json", "dashboard_url_templates", "hcp_enabled"} {
-		t[key] = unsupported("the web UI does not support this setting")
-	}
-	return t
+	return t.withKeys(unsupported("the web UI does not support this setting"), `metrics_provider metrics_proxy
+		metrics_provider_files metrics_provider_options_json dashboard_url_templates hcp_enabled`)
 }
 
 // setUIDir sets the UI directory. Naming a directory implies that the UI is enabled.
@@ -418,18 +402,21 @@ func (b *builder) dnsKeys() table {
 		"enable_additional_node_meta_txt": boolean(&d.NodeMetaTXT),
 		"recursor_strategy":               unlessBlank(parsed(nil, b.setRecursorStrategy)),
 		"recursor_timeout":                duration(&d.Recursors.Timeout),
-		"soa":                             object(table{"refresh": seconds(&d.SOA.Refresh), "retry": seconds(&d.SOA.Retry), "expire": seconds(&d.SOA.Expire), "min_ttl": seconds(&d.SOA.MinTTL)}),
-		"disable_compression":             unsupported("messages are compressed only when necessary"),
-		"use_cache":                       boolean(&d.UseCache),
-		"cache_max_age":                   duration(&d.CacheMaxAge),
-		"prefer_namespace":                unsupported("namespaces are not supported"),
+		"soa": object(table{
+			"refresh": number(&d.SOA.Refresh, 0, math.MaxInt32), "retry": number(&d.SOA.Retry, 0, math.MaxInt32),
+			"expire": number(&d.SOA.Expire, 0, math.MaxInt32), "min_ttl": number(&d.SOA.MinTTL, 0, math.MaxInt32),
+		}),
+		"disable_compression": unsupported("messages are compressed only when necessary"),
+		"use_cache":           boolean(&d.UseCache),
+		"cache_max_age":       duration(&d.CacheMaxAge),
+		"prefer_namespace":    unsupported("namespaces are not supported"),
 	}
 }
 
 // truncateSetting returns the setting that enables or disables the TC bit for all
 // clients. By default, the bit is set only for clients that can use TCP.
-func truncateSetting(c *DNS) setting {
-	return setting{form: "boolean", set: func(d *decoder, v *hcl.Value) {
+func truncateSetting(c *DNS) Setting {
+	return Setting{Form: "boolean", set: func(d *decoder, v *hcl.Value) {
 		if d.expectKind(v, hcl.Bool) {
 			c.Truncate, c.OfferTCP = v.True, false
 		}

@@ -55,7 +55,7 @@ func items(v *hcl.Value) []*hcl.Value {
 }
 
 // oneOrMore adapts s to a block that may be repeated, such as a service.
-func oneOrMore(s setting) setting {
+func oneOrMore(s Setting) Setting {
 	setOne, setList := s.set, listOf(s).set
 	s.set = func(d *decoder, v *hcl.Value) {
 		if v.Kind == hcl.List {
@@ -74,7 +74,7 @@ func isBlank(v *hcl.Value) bool {
 
 // unlessBlank wraps s to keep the default if the value is blank. Do not use it for
 // security settings.
-func unlessBlank(s setting) setting {
+func unlessBlank(s Setting) Setting {
 	set := s.set
 	s.set = func(d *decoder, v *hcl.Value) {
 		if !isBlank(v) {

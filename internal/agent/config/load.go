@@ -19,6 +19,7 @@ import (
 	"praetor/internal/datadir"
 	"praetor/internal/lib/redact"
 	"praetor/internal/lib/textfile"
+	"praetor/internal/state"
 	"praetor/kv"
 	"praetor/swim"
 )
@@ -155,7 +156,7 @@ func defaults() *builder {
 				Interval: 30 * time.Second, IntervalWAN: 30 * time.Second,
 				ReapAfterLAN: swim.DefaultLAN().ReapAfter, ReapAfterWAN: swim.DefaultWAN().ReapAfter,
 			},
-			Autopilot: defaultAutopilot(),
+			Autopilot: Autopilot{AutopilotConfig: state.DefaultAutopilot},
 			History:   defaultHistory(),
 			Encrypt:   Encrypt{VerifyIncoming: true, VerifyOutgoing: true},
 			GossipLAN: gossipOf(swim.DefaultLAN()), GossipWAN: gossipOf(swim.DefaultWAN()),
@@ -190,13 +191,11 @@ func (b *builder) applyDevDefaults() {
 func (b *builder) readFiles(paths []configPath, isHCL bool, env Environment) (warnings []string, err error) {
 	for _, p := range paths {
 		var w []string
-		switch {
-		case p.isDir:
+		if !p.isDir {
+			w, err = b.readFile(p.name, isHCL, env)
+		}
+		if p.isDir || errors.Is(err, syscall.EISDIR) {
 			w, err = b.readDir(p.name, isHCL, env)
-		default:
-			if w, err = b.readFile(p.name, isHCL, env); errors.Is(err, syscall.EISDIR) {
-				w, err = b.readDir(p.name, isHCL, env)
-			}
 		}
 		warnings = append(warnings, w...)
 		if err != nil {
@@ -209,15 +208,16 @@ func (b *builder) readFiles(paths []configPath, isHCL bool, env Environment) (wa
 // readDir merges the files in a directory. As in Consul, -config-dir may name a file,
 // and -config-file a directory.
 func (b *builder) readDir(dir string, isHCL bool, env Environment) (warnings []string, err error) {
-	names, err := configNames(dir, env)
+	names, err := env.ReadDir(dir)
 	if errors.Is(err, syscall.ENOTDIR) {
 		return b.readFile(dir, isHCL, env)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("-config-dir: %w", err)
 	}
-	for _, name := range names {
-		if b.isStateFile(name, env) {
+	for _, base := range slices.Sorted(slices.Values(names)) {
+		name := filepath.Join(dir, base)
+		if ext := extension(name); ext != ".json" && ext != ".hcl" || b.isStateFile(name, env) {
 			continue
 		}
 		if filepath.Ext(name) != extension(name) {
@@ -231,23 +231,6 @@ func (b *builder) readDir(dir string, isHCL bool, env Environment) (warnings []s
 		}
 	}
 	return warnings, nil
-}
-
-// configNames returns the paths of the configuration files in dir.
-func configNames(dir string, env Environment) ([]string, error) {
-	all, err := env.ReadDir(dir)
-	if err != nil {
-		return nil, err
-	}
-	slices.Sort(all)
-	var names []string
-	for _, name := range all {
-		switch extension(name) {
-		case ".json", ".hcl":
-			names = append(names, filepath.Join(dir, name))
-		}
-	}
-	return names, nil
 }
 
 func (b *builder) readFile(name string, isHCL bool, env Environment) ([]string, error) {

@@ -13,7 +13,7 @@ import (
 
 // port returns the setting for a port that can be disabled. As in Consul, 0 or any
 // negative number disables it.
-func port(p *int) setting {
+func port(p *int) Setting {
 	return integer(p, func(d *decoder, v *hcl.Value, n int) {
 		switch {
 		case n > math.MaxUint16:

@@ -19,8 +19,10 @@ var reloadable = []string{
 	"performance.raft_multiplier", "raft election min", "raft election max",
 }
 
-func isReloadable(key string) bool {
-	return slices.ContainsFunc(reloadable, func(r string) bool { return key == r || strings.HasPrefix(key, r+".") })
+// CanReload reports whether a running agent can reload a setting.
+func CanReload(key string) bool {
+	_, isTLS := new(builder).tlsKeys()[key] // these all end up in Config.TLS
+	return isTLS || slices.ContainsFunc(reloadable, func(r string) bool { return key == r || strings.HasPrefix(key, r+".") })
 }
 
 // Reload returns a copy of running with the reloadable settings taken from next, the
@@ -30,7 +32,7 @@ func Reload(running, next *Config) (*Config, []string) {
 	c := *running
 	var warnings []string
 	forEachDiff("", reflect.ValueOf(&c).Elem(), reflect.ValueOf(next).Elem(), func(key string, oldValue, newValue reflect.Value) {
-		if isReloadable(key) {
+		if CanReload(key) {
 			oldValue.Set(newValue)
 			return
 		}
@@ -54,7 +56,7 @@ func KeysRequiringRestart(running, next *Config) (keys []string) {
 		if key == "leave on interrupt" {
 			key = "skip_leave_on_interrupt"
 		}
-		if !isReloadable(key) && key != "autopilot" {
+		if !CanReload(key) && key != "autopilot" {
 			keys = append(keys, key)
 		}
 	})

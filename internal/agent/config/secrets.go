@@ -11,7 +11,7 @@ import (
 
 // secret marks a setting whose value may contain a secret in any format. Such values
 // never appear in messages.
-func secret(s setting) setting {
+func secret(s Setting) Setting {
 	s.secret = true
 	return s
 }
@@ -24,10 +24,10 @@ func (t table) publicKeys(public map[string]bool) map[string]bool {
 		name := foldKey(key)
 		if wasPublic, seen := public[name]; s.secret || redact.IsSecretName(key) {
 			public[name] = false
-		} else if s.ignoredBecause == "" && s.keys == nil {
+		} else if s.IgnoredBecause == "" && s.Keys == nil {
 			public[name] = wasPublic || !seen
 		}
-		s.keys.publicKeys(public)
+		s.Keys.publicKeys(public)
 	}
 	return public
 }

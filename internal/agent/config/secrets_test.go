@@ -27,11 +27,11 @@ var publicStringKeys = strings.Fields(`
 `)
 
 // eachKey calls f with the path and setting of each key in the schema.
-func eachKey(t table, path []string, f func(path []string, s setting)) {
+func eachKey(t table, path []string, f func(path []string, s Setting)) {
 	for _, name := range slices.Sorted(maps.Keys(t)) {
 		keyPath := append(slices.Clone(path), name)
 		f(keyPath, t[name])
-		eachKey(t[name].keys, keyPath, f)
+		eachKey(t[name].Keys, keyPath, f)
 	}
 }
 
@@ -68,18 +68,18 @@ func checkNoLeak(t *testing.T, path []string, value, marker string, forms ...str
 
 func TestMessagesOmitValuesOfSecretKeys(t *testing.T) {
 	testdepth.SkipIfShort(t, "loads many configurations")
-	eachKey(defaults().keys(), nil, func(path []string, s setting) {
+	eachKey(defaults().keys(), nil, func(path []string, s Setting) {
 		name := path[len(path)-1]
-		takesString := strings.Contains(s.form, "string") || strings.HasPrefix(s.form, "pairs") || s.form == "" && s.ignoredBecause == ""
+		takesString := strings.Contains(s.Form, "string") || strings.HasPrefix(s.Form, "pairs") || s.Form == "" && s.IgnoredBecause == ""
 		switch {
-		case s.secret || s.ignoredBecause != "" && strings.Contains(name, "token"):
+		case s.secret || s.IgnoredBecause != "" && strings.Contains(name, "token"):
 			checkNoLeak(t, path, "sesame", "sesame",
 				`KEY = "VALUE", oops = 1`, `KEY = ["VALUE"], oops = 1`, `KEY { a = "VALUE" }, oops = 1`, `KEY { a = ["VALUE"] }, oops = 1`,
 				`KEYx = "VALUE"`, `KEY = VALUE`, `KEY = 'VALUE'`, `KEY "VALUE"`, `KEY = "VALUE`, `KEY = "a" "VALUE"`, `KEY = "a\"VALUE\q"`,
 				`KEY = 1VALUE`, `KEY = ["a" "VALUE"]`, `oops = 1 /* KEY = "VALUE" */`, "KEY =\nVALUE",
 				`"KEY": "VALUE",`, `"KEY" "VALUE"`, `"KEY": VALUE`, `"KEYx": "VALUE"`)
 			checkNoLeak(t, path, "73519846", "73519846", `KEY = VALUE`, `KEY VALUE`, `"KEY": [VALUE]`)
-		case s.ignoredBecause != "":
+		case s.IgnoredBecause != "":
 			checkNoLeak(t, path, "sesame", "sesame", `KEY { a = "VALUE", token = "VALUE" }, oops = 1`)
 		case takesString && !slices.Contains(publicStringKeys, name):
 			t.Errorf("%s is neither marked as secret nor listed in publicStringKeys", strings.Join(path, "."))
@@ -89,7 +89,7 @@ func TestMessagesOmitValuesOfSecretKeys(t *testing.T) {
 
 func TestMessagesOmitCredentialsUnderAnyKey(t *testing.T) {
 	testdepth.SkipIfShort(t, "loads several configurations for every key")
-	eachKey(defaults().keys(), nil, func(path []string, s setting) {
+	eachKey(defaults().keys(), nil, func(path []string, s Setting) {
 		for _, value := range []string{"ftp://me:sesame@db/?token=sesame", "provider=aws secret_access_key=sesame"} {
 			checkNoLeak(t, path, value, "sesame", `KEY = "VALUE"`, `KEY = ["VALUE"]`)
 		}

@@ -96,8 +96,7 @@ func (s source) parse(isHCL bool) (*hcl.Value, error) {
 		read = hcl.ParseJSON
 	}
 	v, err := read(s.text)
-	var parseErr *hcl.Error
-	if errors.As(err, &parseErr) {
+	if parseErr, ok := errors.AsType[*hcl.Error](err); ok {
 		return nil, s.syntaxError(parseErr.Offset, parseErr.Problem)
 	}
 	if err == nil && !isJSON {
@@ -108,8 +107,8 @@ func (s source) parse(isHCL bool) (*hcl.Value, error) {
 
 // jsonError adds the file position to an error from encoding/json.
 func (s source) jsonError(err error) error {
-	var se *json.SyntaxError
-	if !errors.As(err, &se) {
+	se, ok := errors.AsType[*json.SyntaxError](err)
+	if !ok {
 		return fmt.Errorf("%s: %w", s.name, err)
 	}
 	offset := int(se.Offset) - 1

@@ -71,8 +71,8 @@ func (b *builder) watch(d *decoder, v *hcl.Value) {
 
 // stringOrList returns a setting that uses the list setting if the value is a list, and
 // the single setting otherwise.
-func stringOrList(single, list setting) setting {
-	return setting{form: "string or list of strings", set: func(d *decoder, v *hcl.Value) {
+func stringOrList(single, list Setting) Setting {
+	return Setting{Form: "string or list of strings", set: func(d *decoder, v *hcl.Value) {
 		if v.Kind == hcl.List {
 			list.set(d, v)
 		} else {
@@ -88,7 +88,7 @@ func watchKeys(w *Watch) table {
 		}
 		return nil
 	})
-	command := secret(stringOrList(text(&w.Shell), setting{set: func(d *decoder, v *hcl.Value) {
+	command := secret(stringOrList(text(&w.Shell), Setting{set: func(d *decoder, v *hcl.Value) {
 		w.Args = nil // args and handler replace each other
 		stringList(&w.Args).set(d, v)
 	}}))

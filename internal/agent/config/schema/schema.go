@@ -1,4 +1,6 @@
-package config
+// Package schema describes the keys of a configuration file, for the manual and for
+// tests. It is not part of the agent.
+package schema
 
 import (
 	"fmt"
@@ -7,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"praetor/internal/agent/config"
 )
 
 // A Key describes a configuration file key for the manual.
@@ -19,21 +23,20 @@ type Key struct {
 }
 
 // Keys returns all keys, sorted by name. An object is represented by its nested keys.
-func Keys() []Key { return defaults().keys().describe("", false) }
+func Keys() []Key { return describe(config.Schema(), "", false) }
 
 // describe returns the keys of t, with prefix prepended to their names.
-func (t table) describe(prefix string, reload bool) []Key {
+func describe(t map[string]config.Setting, prefix string, reload bool) []Key {
 	var all []Key
 	for _, name := range slices.Sorted(maps.Keys(t)) {
 		s := t[name]
-		k := Key{Name: prefix + name, Form: s.form, Default: formatDefault(s.field), IgnoredBecause: s.ignoredBecause}
-		_, isTLS := new(builder).tlsKeys()[k.Name]
-		k.Reload = reload || isTLS || isReloadable(k.Name)
+		k := Key{Name: prefix + name, Form: s.Form, Default: formatDefault(s.Field), IgnoredBecause: s.IgnoredBecause}
+		k.Reload = reload || config.CanReload(k.Name)
 		_, hasSingular := t[strings.TrimSuffix(name, "s")]
-		if s.keys == nil || hasSingular && strings.HasSuffix(name, "s") { // "services" has the same keys as "service"
+		if s.Keys == nil || hasSingular && strings.HasSuffix(name, "s") { // "services" has the same keys as "service"
 			all = append(all, k)
 		} else {
-			all = append(all, s.keys.describe(k.Name+".", k.Reload)...)
+			all = append(all, describe(s.Keys, k.Name+".", k.Reload)...)
 		}
 	}
 	return all
