@@ -2,6 +2,7 @@
 // permission errors.
 
 import {curl, praetor} from './copy.js'
+import {v1} from './url.js'
 
 /** @typedef {'token' | 'policy' | 'role'} Kind */
 /** @typedef {{ID: string, Name?: string}} Link */
@@ -14,7 +15,7 @@ import {curl, praetor} from './copy.js'
 export const plural = {token: 'Tokens', policy: 'Policies', role: 'Roles'}
 
 /** Returns the API path that lists all items of a kind. @param {Kind} kind */
-export const listPath = kind => `/v1/acl/${plural[kind].toLowerCase()}?stale`
+export const listPath = kind => v1`acl/${plural[kind].toLowerCase()}?stale`
 
 /** @param {Item} item */
 export const idOf = item => item.AccessorID ?? item.ID ?? ''
@@ -23,7 +24,7 @@ export const idOf = item => item.AccessorID ?? item.ID ?? ''
 export const nameOf = item => item.Name || item.Description || idOf(item).slice(0, 8)
 
 /** @param {Kind} kind @param {string} id "" for a new item */
-export const pathOf = (kind, id) => `acl/${kind}${id && '/' + encodeURIComponent(id)}`
+export const pathOf = (kind, id) => (id ? v1`acl/${kind}/${id}` : v1`acl/${kind}`)
 
 /** @param {Kind} kind @param {string} id */
 export const idFlag = (kind, id) => `${kind === 'token' ? '-accessor-id' : '-id'}=${id}`

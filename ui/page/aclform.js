@@ -9,6 +9,7 @@ import {close, confirm, showForm, show} from './dialog.js'
 import {toast} from './components.js'
 import {currentDC} from './clusterstate.js'
 import {joinNames} from './format.js'
+import {v1} from './url.js'
 
 /** @typedef {import('./acl.js').Kind} Kind */
 /** @typedef {import('./acl.js').Item} Item */
@@ -23,7 +24,7 @@ const field = (label, name, value = '', placeholder = '') =>
  * @param {Kind} kind @param {Item[]} [linked] */
 async function checkboxes(kind, linked = []) {
   /** @type {Item[]} */
-  const all = await read('acl/' + plural[kind].toLowerCase())
+  const all = await read(v1`acl/${plural[kind].toLowerCase()}`)
   const others = all.filter(item => !linked.some(l => l.ID === item.ID)).sort((a, b) => nameOf(a).localeCompare(nameOf(b)))
   return html`<fieldset><legend>${plural[kind]}</legend>${all.length ? nothing : 'None yet.'}${[...linked, ...others].map((item, i) => html`
     <label class="check"><input type="checkbox" name=${kind} value=${item.ID} ?checked=${i < linked.length}> ${item.Name}</label>`)}</fieldset>`

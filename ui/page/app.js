@@ -14,7 +14,7 @@ import {Live} from './live.js'
  * @property {string} title
  * @property {string} shortcut the key that opens the page after "g"
  * @property {string} [permissions] the permissions required to see all rows
- * @property {(route: Route) => string[]} paths the API paths to watch
+ * @property {(route: Route) => import('./url.js').Path[]} paths the API paths to watch
  * @property {(route: Route) => Template} draw
  * @property {(route: Route) => Command[]} copy the equivalent commands
  */

@@ -5,14 +5,15 @@ import {app} from './app.js'
 import {anonymousID} from './acl.js'
 import {selectedDC, isUnreachable} from './datacenter.js'
 import {summarize, withoutDiagnosis} from './summary.js'
+import {v1} from './url.js'
 
 /** @typedef {import('./summary.js').Status} Status */
 
-export const statusPath = '/v1/agent/status'
-export const serversPath = '/v1/operator/autopilot/state'
-export const usagePath = '/v1/operator/usage?stale'
-export const datacentersPath = '/v1/catalog/datacenters'
-export const tokenPath = '/v1/acl/explain'
+export const statusPath = v1`agent/status`
+export const serversPath = v1`operator/autopilot/state`
+export const usagePath = v1`operator/usage?stale`
+export const datacentersPath = v1`catalog/datacenters`
+export const tokenPath = v1`acl/explain`
 
 export const aclsDisabled = () => app.live.responses.get(tokenPath)?.status === 401
 
@@ -26,7 +27,6 @@ export const mayBeFiltered = path => Boolean(app.live.responses.get(path)?.filte
 export const currentDC = () => selectedDC || (app.body(datacentersPath)?.[0] ?? '')
 export const isRemoteDC = () => selectedDC !== '' && selectedDC !== app.body(datacentersPath)?.[0]
 
-/** @returns {string[]} */
 export const sharedPaths = () => [serversPath, statusPath, usagePath, datacentersPath, tokenPath]
 
 /** The shared paths that describe a datacenter. */

@@ -1,23 +1,29 @@
 // "Copy as": builds the shell commands that are equivalent to a page or an action.
 
-import {kvPath} from './route.js'
 import {selectedDC, inDatacenter} from './datacenter.js'
 import {secret} from './token.js'
 import {textOf, toBase64} from './value.js'
+import {hasDotSegment, resolve, v1, withSlashes} from './url.js'
 
 /** @typedef {{as: 'curl' | 'praetor', text: string}} Command */
 
-/** Quotes a word for the shell if necessary.
+/** Quotes a word for the shell if necessary. Characters that could end a paste or disguise the command
+ * are escaped as $'\ooo', which bash, zsh and POSIX.1-2024 accept.
  * @param {string} word */
-export const quote = word => (/^(?!=)[\w./:=@,+-]+$/.test(word) ? word : "'" + word.replaceAll("'", "'\\''") + "'")
+export function quote(word) {
+  if (/^(?!=)[\w./:=@,+-]+$/.test(word)) return word
+  if (!/(?![\n\t])[\p{Cc}\p{Bidi_Control}]/u.test(word)) return "'" + word.replaceAll("'", "'\\''") + "'"
+  const octal = (/** @type {string} */ text) => [...new TextEncoder().encode(text)].map(byte => '\\' + byte.toString(8).padStart(3, '0')).join('')
+  return "$'" + word.replace(/[^\w./:=@,+-]+/g, octal) + "'"
+}
 
 /** @returns {string} the URL of /v1/ */
 const apiBase = () => (typeof document === 'undefined' ? 'http://127.0.0.1:8500/v1/' : new URL(document.documentElement.dataset.api ?? '', location.href).href)
 
-/** @param {string} path relative to /v1/ @param {{method?: string, body?: string}} [options] @returns {Command} */
+/** @param {import('./url.js').Path} path @param {{method?: string, body?: string}} [options] @returns {Command} */
 export function curl(path, {method = 'GET', body} = {}) {
-  const base = apiBase()
-  const words = ['curl', ...(secret ? ['-H', '"X-Consul-Token: $CONSUL_HTTP_TOKEN"'] : []), ...(method === 'GET' ? [] : ['-X', method]), ...(body === undefined ? [] : ['--data-raw', quote(body)]), quote(base + inDatacenter(path))]
+  if (hasDotSegment(path)) return {as: 'curl', text: '# Not available, because a proxy could change the dots in this name.'}
+  const words = ['curl', ...(secret ? ['-H', '"X-Consul-Token: $CONSUL_HTTP_TOKEN"'] : []), ...(method === 'GET' ? [] : ['-X', method]), ...(body === undefined ? [] : ['--data-raw', quote(body)]), quote(resolve(apiBase(), inDatacenter(path)))]
   return {as: 'curl', text: words.join(' ')}
 }
 
@@ -44,7 +50,7 @@ export function praetor(command, ...args) {
  * or flag parsing would alter are passed as base64.
  * @param {string} key @param {Uint8Array} value @param {number | string} flags @param {number} index @returns {Command[]} */
 export function writeCommands(key, value, flags, index) {
-  const path = `${kvPath(key)}?cas=${index}&flags=${flags}`
+  const path = v1`kv/${withSlashes(key)}?cas=${index}&flags=${flags}`
   const put = ['-cas', `-modify-index=${index}`, `-flags=${flags}`]
   const text = textOf(value)
   if (text && !text.crlf && !/^[-@]/.test(text.text)) return [curl(path, {method: 'PUT', body: text.text}), praetor('kv put', ...put, ...keyOperands(key, text.text))]

@@ -3,7 +3,7 @@
 
 import {html, nothing} from './vendor/lit-html.js'
 import {app} from './app.js'
-import {kvPath, link} from './route.js'
+import {link} from './route.js'
 import {put, read} from './api.js'
 import {writeCommands} from './copy.js'
 import {showCommands} from './dialog.js'
@@ -13,6 +13,7 @@ import {openPlanDialog} from './folderdialog.js'
 import {withResponse, properties, toast} from './components.js'
 import {bytesFrom, bytesOf, diffLines, hexDump, hexError, hexOf, jsonError, textOf, toBase64} from './value.js'
 import {size} from './format.js'
+import {v1, withSlashes} from './url.js'
 
 /** @typedef {import('./folder.js').Entry & {LockIndex: number, CreateIndex: number}} Entry */
 /** @typedef {import('./drafts.js').Draft} Draft */
@@ -21,7 +22,7 @@ import {size} from './format.js'
 const saving = new Set()
 
 /** @param {string} key */
-export const entryPath = key => `/v1/${kvPath(key)}?stale`
+export const entryPath = key => v1`kv/${withSlashes(key)}?stale`
 
 /** @param {string} key */
 export function editor(key) {
@@ -101,10 +102,10 @@ async function write(key, value, flags, index) {
   saving.add(key)
   app.draw()
   try {
-    if (!await put(`${kvPath(key)}?cas=${index}&flags=${flags || 0}`, /** @type {BodyInit} */ (value))) {
+    if (!await put(v1`kv/${withSlashes(key)}?cas=${index}&flags=${flags || 0}`, /** @type {BodyInit} */ (value))) {
       return index ? 'Not saved: someone else changed this key first.' : 'Not saved: a key with this name already exists.'
     }
-    const body = await read(kvPath(key)).catch(() => null)
+    const body = await read(v1`kv/${withSlashes(key)}`).catch(() => null)
     if (body) app.live.responses.set(entryPath(key), {status: 200, leader: true, age: 0, index: '', body})
     toast('Saved')
     return ''

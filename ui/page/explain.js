@@ -9,6 +9,7 @@ import {withResponse, properties, icon, tagList} from './components.js'
 import {tokenPath} from './clusterstate.js'
 import {signIn} from './signin.js'
 import {secret, useToken} from './token.js'
+import {v1, withParams} from './url.js'
 
 /** @typedef {{AccessorID: string, Description: string, Origin: string, Sources: string[] | null, Warnings: string[], DefaultPolicy: string,
  *   Question?: string, Allow?: boolean, Reason?: string, Hidden?: string[]}} Explanation */
@@ -17,7 +18,7 @@ import {secret, useToken} from './token.js'
 const resources = ['key', 'service', 'node', 'session', 'event', 'query', 'agent', 'operator', 'keyring', 'acl']
 
 /** @param {PermissionQuery} query */
-export const explainPath = ({resource, access = 'read', name = ''}) => 'acl/explain' + (resource ? '?' + new URLSearchParams({resource, access, name}) : '')
+export const explainPath = ({resource, access = 'read', name = ''}) => withParams(v1`acl/explain`, resource ? {resource, access, name} : {})
 
 /** @param {PermissionQuery} query @param {(query: PermissionQuery) => void} onSubmit */
 function permissionForm(query, onSubmit) {
@@ -47,7 +48,7 @@ const identity = e => html`${properties([
 export const currentToken = query => html`<div class="columns">
   <section><h2>Current token</h2>${withResponse(tokenPath, 'Unknown', identity)}
     <p class="actions"><button @click=${signIn}>${secret ? 'Use another token…' : 'Sign in…'}</button>${secret ? html`<button @click=${() => useToken('')}>Sign out</button>` : nothing}</p></section>
-  <section><h2>Check a permission</h2>${permissionForm(query, app.updateQuery)}${query.resource ? withResponse('/v1/' + explainPath(query), 'Unknown', decision) : nothing}</section></div>`
+  <section><h2>Check a permission</h2>${permissionForm(query, app.updateQuery)}${query.resource ? withResponse(explainPath(query), 'Unknown', decision) : nothing}</section></div>`
 
 /** Opens a dialog that checks the permissions of another token, using its secret.
  * @param {import('./acl.js').Item} token */

@@ -1,13 +1,15 @@
 // List filters. A filter is either a list of words, which the page matches itself, or an expression
 // in the API's filter language, which the agent evaluates.
 
+import {withParams} from './url.js'
+
 /** Reports whether text is a filter expression, such as '"v2" in Service.Tags'.
  * @param {string} text */
 export const isExpression = text => /[=!]=|\s(in|contains|matches)\s|\sis\s+(not\s+)?empty/.test(text)
 
 /** Adds a filter parameter to path if text is an expression. Plain words leave path unchanged.
- * @param {string} path @param {string} [text] */
-export const withFilter = (path, text = '') => (isExpression(text) ? `${path}${path.includes('?') ? '&' : '?'}filter=${encodeURIComponent(text)}` : path)
+ * @param {import('./url.js').Path} path @param {string} [text] */
+export const withFilter = (path, text = '') => withParams(path, {filter: isExpression(text) && text})
 
 /** Returns metadata as words of the form key=value, so that a search finds either part or both.
  * @param {Record<string, string> | null} meta */

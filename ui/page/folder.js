@@ -1,7 +1,8 @@
 // Operations on folders of keys. Each starts as a plan that the user can review, and then runs as
 // transactions that either make exactly the planned changes or fail.
 
-import {kvPath} from './route.js'
+import {v1, withSlashes} from './url.js'
+
 
 /** @typedef {{Key: string, Value: string | null, Flags: number | string, ModifyIndex: number, Session?: string}} Entry */
 /** @typedef {{from: Entry, to: string}} Step "to" is "" for a deletion */
@@ -101,7 +102,7 @@ export function folders(key) {
 
 /** Returns the API path that lists a folder.
  * @param {string} folder */
-export const listingPath = folder => `/v1/${kvPath(folder)}?keys&separator=/&stale`
+export const listingPath = folder => v1`kv/${withSlashes(folder)}?keys&separator=/&stale`
 
 /** @param {string[]} names */
 export const foldersFirst = names => [...names.filter(name => name.endsWith('/')), ...names.filter(name => !name.endsWith('/'))]

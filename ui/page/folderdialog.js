@@ -2,7 +2,7 @@
 // transactions.
 
 import {html, nothing} from './vendor/lit-html.js'
-import {kvPath, link} from './route.js'
+import {link} from './route.js'
 import {ApiError, put, read} from './api.js'
 import {curl, deleteCommand} from './copy.js'
 import {close, show} from './dialog.js'
@@ -11,6 +11,7 @@ import {destination, dryRun, planError, parent, plan, transactions} from './fold
 import {commands} from './heading.js'
 import {toast} from './components.js'
 import {count} from './format.js'
+import {v1, withParams, withSlashes} from './url.js'
 
 /** @typedef {import('./folder.js').Action} Action */
 /** @typedef {import('./folder.js').Entry} Entry */
@@ -46,7 +47,7 @@ export async function openPlanDialog(action, key) {
         @input=${(/** @type {Event} */ e) => { to = /** @type {HTMLInputElement} */ (e.target).value; failure = ''; redraw() }}></label>`}
       ${entries ? planView(allSteps, batches.length) : html`<p class="dim">Loading keys…</p>`}
       ${failure ? html`<p class="notice bad" role="alert">${failure}</p>` : nothing}${problem && !untouched ? html`<p class="notice warn" role="alert">${problem}</p>` : nothing}
-      ${!problem && batches.length === 1 && batches[0].body.length < 4000 ? commands([curl('txn', {method: 'PUT', body: batches[0].body}), ...(action === 'delete' ? [deleteCommand(entries ?? [])] : [])]) : nothing}
+      ${!problem && batches.length === 1 && batches[0].body.length < 4000 ? commands([curl(v1`txn`, {method: 'PUT', body: batches[0].body}), ...(action === 'delete' ? [deleteCommand(entries ?? [])] : [])]) : nothing}
       ${busy ? html`<progress aria-label="Progress" max=${done.size + allSteps.length} value=${done.size}></progress>` : nothing}
       <footer><button type="button" ?disabled=${busy} @click=${close}>${done.size ? 'Close' : 'Cancel'}</button>
         <button class=${action === 'delete' ? 'danger' : 'main'} ?disabled=${busy || !!problem || !allSteps.length}>${titles[action]} ${count(allSteps.length, 'key')}</button></footer></form>`
@@ -54,12 +55,12 @@ export async function openPlanDialog(action, key) {
   const redraw = show(draw, titles[action], () => busy)
 
   async function loadEntries() {
-    const all = /** @type {Entry[]} */ ((await read(kvPath(key) + (folder ? '?recurse' : ''))) ?? [])
+    const all = /** @type {Entry[]} */ ((await read(withParams(v1`kv/${withSlashes(key)}`, {recurse: folder}))) ?? [])
     entries = all.filter(entry => !done.has(entry.Key))
   }
 
   async function applyPlan() {
-    if (action !== 'delete') existing = new Set((await read(kvPath(destination(key, to)) + '?keys')) ?? [])
+    if (action !== 'delete') existing = new Set((await read(v1`kv/${withSlashes(destination(key, to))}?keys`)) ?? [])
     if (obstacle()) return
     const batches = transactions(action, steps())
     if (batches.length > 1) for (const batch of batches) await send(batch, dryRun(batch))
@@ -104,7 +105,7 @@ const planView = (steps, batches) => html`<p><b>${count(steps.length, 'key')}</b
 /** Sends a transaction or its dry run, and throws if one of the planned operations fails.
  * @param {Transaction} batch @param {string} body */
 async function send(batch, body) {
-  const response = await put('txn', body).catch(error => {
+  const response = await put(v1`txn`, body).catch(error => {
     if (error.status !== 413 || batch.steps.length > 1) throw error
     throw new Error(`The value of ${batch.steps[0].from.Key} is too large for a transaction. Move it with "praetor kv get" and "praetor kv put", or raise limits.txn_max_req_len.`)
   })

@@ -14,11 +14,12 @@ import {showHelp} from './keys.js'
 import {signIn} from './signin.js'
 import {cycleTheme} from './theme.js'
 import {secret, useToken} from './token.js'
+import {v1} from './url.js'
 
 export function frame() {
   const page = pageOf(app.route.page)
   return html`<a class="skip" href="#main" @click=${(/** @type {Event} */ e) => { e.preventDefault(); /** @type {HTMLElement} */ (document.querySelector('#main'))?.focus() }}>Skip to content</a>
-    <nav aria-label="Pages"><a class="logo" href="#/cluster" aria-label="Praetor, cluster"><svg viewBox="0 0 32 32" aria-hidden="true"><path d="M6 4h20v17.5L16 28 6 21.5z" class="toga"/><path d="M20.5 4H26v17.5l-5.5 3.6z" class="stripe"/></svg><span>Praetor</span></a>${tryOr(datacenterSelect, () => nothing)}
+    <nav aria-label="Pages"><a class="logo" href=${link('cluster')} aria-label="Praetor, cluster"><svg viewBox="0 0 32 32" aria-hidden="true"><path d="M6 4h20v17.5L16 28 6 21.5z" class="toga"/><path d="M20.5 4H26v17.5l-5.5 3.6z" class="stripe"/></svg><span>Praetor</span></a>${tryOr(datacenterSelect, () => nothing)}
       <ul>${pages.map(({name, title}) => html`<li><a href=${link(name)} aria-current=${page.name === name ? 'page' : nothing}>${icon(name)}<span>${title}</span>${tryOr(() => badge(name), () => nothing)}</a></li>`)}</ul>
       <div class="tools"><button class="quiet" @click=${openPalette} title="Search (: or Ctrl-K)">${icon('search')}<span>Search</span><kbd>:</kbd></button>
         <button class="quiet" @click=${cycleTheme} title="Switch between the dark, light and system themes">${icon('theme')}<span>Theme</span></button>
@@ -43,7 +44,7 @@ function account() {
 /** Renders a notice if ACLs may have hidden results, naming the required permission.
  * @param {import('./app.js').Page} page */
 function hiddenResultsNotice(page) {
-  const paths = page.paths(app.route).filter(path => page.name === 'history' || !path.startsWith('/v1/history/')) // page.permissions does not cover them
+  const paths = page.paths(app.route).filter(path => page.name === 'history' || !path.startsWith(v1`history/`)) // page.permissions does not cover them
   if (!page.permissions || !paths.some(mayBeFiltered)) return nothing
   const isAnonymous = app.body(tokenPath)?.AccessorID === anonymousID
   return html`<p class="partial">${icon('access')}<span>${isAnonymous ? 'You are not signed in, so some results may be hidden.' : 'Some results are hidden from your token.'}

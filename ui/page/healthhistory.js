@@ -3,13 +3,14 @@
 
 import {html, nothing} from './vendor/lit-html.js'
 import {app} from './app.js'
-import {encode, link} from './route.js'
+import {link} from './route.js'
 import {diagnosis} from './clusterstate.js'
 import {icon} from './components.js'
 import {failingFirst, worst} from './health.js'
 import {changesBefore, checkLanes, checkState, completeSince, describeChange, describeEvent, instanceLanes, lastTransition, replay, segments, subjectOf, timeOf} from './history.js'
 import {accessor, changeLink, exactTime, keyHistoryPath, limit, localTime, olderButton, truncations, withHistory} from './historyview.js'
 import {count, duration} from './format.js'
+import {v1} from './url.js'
 
 /** @typedef {import('./health.js').Check} Check */
 /** @typedef {import('./history.js').HealthEvent} HealthEvent */
@@ -23,10 +24,10 @@ const maxLanes = 16, maxCauses = 3, maxEvents = 20
 const ranges = {'1 h': 3_600_000, '24 h': 86_400_000, 'All': Infinity}
 
 /** @param {Kind} kind @param {string} name */
-const historyPath = (kind, name) => `/v1/history/${kind}/${encode(name)}?stale&limit=${limit()}`
+const historyPath = (kind, name) => v1`history/${kind}/${name}?stale&limit=${limit()}`
 
 /** @param {Kind} kind @param {string} name */
-const currentPath = (kind, name) => `/v1/health/${kind}/${encode(name)}?stale`
+const currentPath = (kind, name) => v1`health/${kind}/${name}?stale`
 
 /** Returns the paths that failureNotice and healthHistory need. Key versions include their values, so
  * they are requested only while a check is failing.

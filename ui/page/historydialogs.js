@@ -3,12 +3,12 @@
 import {html, nothing} from './vendor/lit-html.js'
 import {app} from './app.js'
 import {put, remove} from './api.js'
-import {kvPath} from './route.js'
 import {toast} from './components.js'
 import {curl, keyOperands, praetor} from './copy.js'
 import {close, confirm, show, showForm} from './dialog.js'
 import {isFolder, valueDiff} from './historyview.js'
 import {count} from './format.js'
+import {v1, withParams, withSlashes} from './url.js'
 
 /** @typedef {import('./history.js').Content} Content */
 /** @typedef {{Key: string, From: Content | null, To: Content | null}} Step */
@@ -20,7 +20,7 @@ const maxDiffs = 20, maxListed = 200
 const nameOf = key => key || 'all keys'
 
 /** @param {'kv' | 'revert' | 'tracked'} endpoint @param {string} key */
-const pathOf = (endpoint, key) => `history/${endpoint}${kvPath(key).slice('kv'.length)}`
+const pathOf = (endpoint, key) => v1`history/${endpoint}/${withSlashes(key)}`
 
 /** Returns the arguments that select a key or a folder in a kv command.
  * @param {string} key */
@@ -31,10 +31,10 @@ export const keyArguments = key => [...(isFolder(key) ? ['-recurse'] : []), ...k
  * @param {string} key @param {number} index */
 export async function confirmRevert(key, index) {
   const title = `Revert ${nameOf(key)}?`
-  const path = `${pathOf('revert', key)}?to=${index}${isFolder(key) ? '&recurse' : ''}`
+  const path = withParams(pathOf('revert', key), {to: index, recurse: isFolder(key)})
   try {
     /** @type {{Changes: Step[] | null, Index: number}} */
-    const {Changes: steps, Index: cas} = await put(path + '&dry-run')
+    const {Changes: steps, Index: cas} = await put(withParams(path, {'dry-run': true}))
     if (!steps?.length) return inform('Nothing to revert', `The current state is the same as at index ${index}.`)
     confirm({
       title, button: `Revert ${count(steps.length, 'key')}`,
@@ -42,9 +42,9 @@ export async function confirmRevert(key, index) {
         <ol class="revert" tabindex="0" aria-label="Plan">${steps.slice(0, maxListed).map((step, i) => html`<li><p>${!step.To ? 'Delete' : step.From ? 'Change' : 'Recreate'} <b class="mono">${step.Key}</b></p>
           ${i < maxDiffs ? valueDiff(step.From, step.To) : nothing}</li>`)}
           ${steps.length > maxListed ? html`<li class="dim">and ${steps.length - maxListed} more</li>` : nothing}</ol>`,
-      copy: [curl(`${path}&cas=${cas}`, {method: 'PUT'}), praetor('kv revert', `-to=${index}`, `-unchanged-since=${cas}`, ...keyArguments(key))],
+      copy: [curl(withParams(path, {cas}), {method: 'PUT'}), praetor('kv revert', `-to=${index}`, `-unchanged-since=${cas}`, ...keyArguments(key))],
       async action() {
-        await put(`${path}&cas=${cas}`).catch(error => {
+        await put(withParams(path, {cas})).catch(error => {
           throw error.status === 409 ? new Error('Nothing was reverted, because someone else made a change first. Cancel, and review the history again.') : error
         })
         app.updateQuery({at: ''}) // show the revert itself
@@ -63,7 +63,7 @@ function inform(title, text) {
 
 /** @param {string} key */
 export function confirmPurge(key) {
-  const path = `${pathOf('kv', key)}${isFolder(key) ? '?recurse' : ''}`
+  const path = withParams(pathOf('kv', key), {recurse: isFolder(key)})
   confirm({
     title: `Purge the history of ${nameOf(key)}?`, button: 'Purge',
     text: html`<p>Old values will be deleted permanently, and earlier changes can no longer be undone. Current values are not affected, so overwrite a secret before you purge it.</p>

@@ -3,12 +3,13 @@
 import {html, nothing} from './vendor/lit-html.js'
 import {app, tryOr} from './app.js'
 import {missingPermission} from './acl.js'
-import {kvPath, link} from './route.js'
+import {link} from './route.js'
 import {isForbidden, loading} from './components.js'
 import {diffValues} from './diff.js'
 import {timeOf} from './history.js'
 import {bytesOf} from './value.js'
 import {count, size} from './format.js'
+import {v1, withParams, withSlashes} from './url.js'
 
 /** @typedef {import('./history.js').Coverage} Coverage */
 /** @typedef {import('./history.js').KeyChange} KeyChange */
@@ -24,7 +25,7 @@ export const limit = () => Math.max(pageSize, Math.floor(Number(app.route.query.
 export const isFolder = key => key === '' || key.endsWith('/')
 
 /** @param {string} key a folder if it is empty or ends in a slash */
-export const keyHistoryPath = key => `/v1/history/${kvPath(key)}?stale&limit=${limit()}${isFolder(key) ? '&recurse' : ''}`
+export const keyHistoryPath = key => withParams(v1`history/kv/${withSlashes(key)}?stale`, {limit: limit(), recurse: isFolder(key)})
 
 /** @param {KeyChange} change @param {Record<string, string>} [query] */
 export const changeLink = (change, query) => link('history', 'kv/' + change.Key, {...query, at: String(change.Index)})

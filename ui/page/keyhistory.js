@@ -10,12 +10,13 @@ import {describeChange, keyChanges} from './history.js'
 import {confirmPurge, confirmRevert, confirmUntrack, openTrackForm} from './historydialogs.js'
 import {accessor, changeLink, exactTime, isFolder, keyHistoryPath, olderButton, truncations, versionDiff, withHistory} from './historyview.js'
 import {count} from './format.js'
+import {v1} from './url.js'
 
 /** @typedef {import('./history.js').KeyChange} KeyChange */
 /** @typedef {import('./history.js').KeyHistory} KeyHistory */
 /** @typedef {{Prefix: string, Index: number, Since: string}} TrackedPrefix */
 
-export const trackedPath = '/v1/history/tracked?stale'
+export const trackedPath = v1`history/tracked?stale`
 
 /** The maximum number of keys to show for one change. */
 const maxKeys = 20

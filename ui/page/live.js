@@ -4,7 +4,9 @@
 import {parseJSON} from './api.js'
 import {inDatacenter} from './datacenter.js'
 import {credentials} from './token.js'
+import {withParams} from './url.js'
 
+/** @typedef {import('./url.js').Path} Path */
 /** @typedef {{status: number, leader: boolean, age: number, index: string, filtered?: boolean, body?: any, error?: string}} LiveResponse */
 
 /** The longest the connection may be idle, in milliseconds. The agent sends a line every 5 seconds. */
@@ -23,7 +25,7 @@ export class Live {
   version = ''
   hasNewVersion = false
 
-  /** @type {string[]} */
+  /** @type {Path[]} */
   #paths = []
   /** @type {AbortController | undefined} */
   #controller
@@ -37,15 +39,16 @@ export class Live {
     addEventListener('online', () => this.#connect())
   }
 
-  /** Replaces the set of watched paths, which start with /v1/. Earlier responses stay cached, so that
+  /** Replaces the set of watched paths. Earlier responses stay cached, so that
    * navigating back to a list does not flicker.
-   * @param {string[]} paths */
+   * @param {Path[]} paths */
   watch(paths) {
     paths = [...new Set(paths)]
     if (paths.join('\n') === this.#paths.join('\n')) return
     this.#paths = paths
-    for (const [path, response] of this.responses) if (!paths.includes(path)) response.index = '' // permissions can change without the index changing
-    if (this.responses.size > 40) for (const path of this.responses.keys()) if (!paths.includes(path)) this.responses.delete(path)
+    const watched = /** @type {Set<string>} */ (new Set(paths))
+    for (const [path, response] of this.responses) if (!watched.has(path)) response.index = '' // permissions can change without the index changing
+    if (this.responses.size > 40) for (const path of this.responses.keys()) if (!watched.has(path)) this.responses.delete(path)
     this.#connect()
   }
 
@@ -60,10 +63,11 @@ export class Live {
     if (document.hidden || this.#paths.length === 0) return
     const controller = (this.#controller = new AbortController())
     const paths = this.#paths
-    const query = paths.map(path => 'ask=' + encodeURIComponent(withIndex(inDatacenter(path), this.responses.get(path)))).join('&')
+    // With the index of the previous response, a query blocks.
+    const asks = paths.map(path => withParams(inDatacenter(path), {index: this.responses.get(path)?.index}))
     this.rejectedStatus = 0
     try {
-      const response = await fetch('live?' + query, {signal: controller.signal, headers: credentials()})
+      const response = await fetch(asks.reduce((live, ask) => withParams(live, {ask}), 'live'), {signal: controller.signal, headers: credentials()})
       if (response.status >= 400 && response.status < 500) this.rejectedStatus = response.status
       if (!response.ok || !response.body) throw new Error(`the agent returned status ${response.status}`)
       await readLines(response.body, controller, line => this.#handleLine(paths, line))
@@ -97,13 +101,6 @@ export class Live {
     this.responses.set(path, line)
     this.onChange()
   }
-}
-
-/** Turns path into a blocking query if there is a previous response.
- * @param {string} path @param {LiveResponse | undefined} before */
-function withIndex(path, before) {
-  if (!before?.index) return path
-  return path + (path.includes('?') ? '&' : '?') + 'index=' + before.index
 }
 
 /** Calls onLine for every line, until the stream ends or is idle for too long.

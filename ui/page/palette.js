@@ -7,12 +7,13 @@ import {close, show} from './dialog.js'
 import {icon} from './components.js'
 import {find} from './find.js'
 import {pages} from './pages.js'
+import {v1} from './url.js'
 
 /** @typedef {import('./find.js').SearchItem} SearchItem */
 
 /** @returns {Promise<SearchItem[]>} */
 async function loadItems() {
-  const [services, nodes, keys] = await Promise.all(['catalog/services?stale', 'catalog/nodes?stale', 'kv/?keys&stale'].map(path => read(path).catch(() => null)))
+  const [services, nodes, keys] = await Promise.all([v1`catalog/services?stale`, v1`catalog/nodes?stale`, v1`kv/?keys&stale`].map(path => read(path).catch(() => null)))
   return [
     ...Object.entries(services ?? {}).map(([name, tags]) => ({kind: 'services', name, detail: tags.join(' '), href: link('services', name)})),
     ...(nodes ?? []).map((/** @type {any} */ n) => ({kind: 'nodes', name: n.Node, detail: n.Address, href: link('nodes', n.Node)})),

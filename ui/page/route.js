@@ -5,20 +5,11 @@
 //   #/services/web?q=v2        page "services", id "web", query {q: "v2"}
 //   #/kv/config/web/port       page "kv", id "config/web/port"
 
+import {url, withParams, withSlashes} from './url.js'
+
 /** @typedef {{page: string, id: string, query: Record<string, string>, dc?: string}} Route dc is set only if the route names one */
 
 const pages = new Set(['services', 'nodes', 'kv', 'history', 'sessions', 'members', 'events', 'cluster', 'datacenters', 'access'])
-
-/** Percent-encodes an ID for a route or an API path, preserving slashes.
- * @param {string} id */
-export function encode(id) {
-  return id.split('/').map(encodeURIComponent).join('/')
-}
-
-/** Returns the API path of a key, relative to /v1/. The second of two slashes is escaped, because the
- * agent would otherwise redirect a read of a missing key "/a" to the key "a".
- * @param {string} key */
-export const kvPath = key => `kv/${encode(key)}`.replaceAll('//', '/%2F')
 
 /** @param {string} text */
 function decode(text) {
@@ -52,6 +43,5 @@ function split(text, separator) {
 /** Formats a route, omitting empty query parameters.
  * @param {string} page @param {string} [id] @param {Record<string, string>} [query] */
 export function link(page, id = '', query = {}) {
-  const search = new URLSearchParams(Object.entries(query).filter(([, value]) => value !== '')).toString()
-  return '#/' + page + (id === '' ? '' : '/' + encode(id)) + (search && '?' + search)
+  return withParams(id === '' ? url`#/${page}` : url`#/${page}/${withSlashes(id)}`, query)
 }

@@ -5,6 +5,7 @@ import {read} from './api.js'
 import {isUnknownToken} from './acl.js'
 import {close, showForm} from './dialog.js'
 import {useToken} from './token.js'
+import {v1} from './url.js'
 
 export const signIn = () => showForm({
   title: 'Sign in', button: 'Use this token',
@@ -12,7 +13,7 @@ export const signIn = () => showForm({
     <label class="check"><input name="keep" type="checkbox"> Stay signed in after this tab is closed</label>`,
   async action(formData) {
     const token = String(formData.get('secret')).trim()
-    await read('acl/explain', token).catch(error => {
+    await read(v1`acl/explain`, token).catch(error => {
       throw isUnknownToken(error.message) ? new Error('No token has this secret. Enter the SecretID, not the AccessorID.') : error
     })
     close()

@@ -148,6 +148,33 @@ test('the deregister dialog explains whether the instance will return', async ()
   await until('the instance on web2 is removed', async () => (await instances()).join() === 'web1')
 })
 
+test('an ID with dots is deregistered, unless a proxy would resolve them', async t => {
+  const {hostname, port} = new URL(cluster.url('web2'))
+  const proxy = createServer((req, res) => { // like nginx, it decodes the path and then resolves it
+    const {pathname, search} = new URL((req.url ?? '').replace(/^[^?]*/, decodeURIComponent), 'http://agent')
+    const upstream = req.pipe(request({hostname, port, path: pathname + search, method: req.method, headers: req.headers}, response => { res.writeHead(response.statusCode ?? 500, response.headers); response.pipe(res) }))
+    upstream.on('error', () => res.destroy())
+    res.on('close', () => upstream.destroy())
+  })
+  await new Promise(resolve => proxy.listen(0, '127.0.0.1', () => resolve(undefined)))
+  t.after(() => proxy.close())
+  const deregister = async (/** @type {string} */ base, /** @type {string} */ id) => {
+    await page.goto(`${base}ui/#/services/dots?open=${encodeURIComponent('web2/' + id)}`)
+    await page.getByRole('button', {name: 'Deregister…'}).click()
+    await page.getByRole('button', {name: 'Deregister', exact: true}).click()
+  }
+  for (const ID of ['../../../kv/config/db/host', '..']) {
+    await cluster.put('agent/service/register', {Name: 'dots', ID}, 'web2')
+    await deregister(`http://127.0.0.1:${/** @type {any} */ (proxy.address()).port}/`, ID)
+    await expectText('Nothing was sent')
+    await deregister(cluster.url('web2'), ID)
+    await expectText('Deregistered dots on web2')
+    assert(!(ID in await cluster.get('agent/services', 'web2')), ID)
+    assert.equal(await cluster.value('config/db/host'), '10.0.3.4')
+  }
+  await until('the catalog has no instance', async () => (await cluster.get('catalog/service/dots')).length === 0)
+})
+
 test('form input can be copied as commands', async () => {
   await open('kv/config/?new=1')
   await page.getByLabel(/^Name/).fill('color')

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import {test} from 'node:test'
 import {applyForm, missingPermission, saveCommands} from '../page/acl.js'
-import {kvPath, link, parse} from '../page/route.js'
+import {link, parse} from '../page/route.js'
 import {parseJSON} from '../page/api.js'
 import {curl, deleteCommand, keyOperands, praetor, quote, writeCommands} from '../page/copy.js'
 import {projectToPlane, placeLabels, rings, roundTrip} from '../page/distance.js'
@@ -13,6 +13,7 @@ import {destination, dryRun, folders, planError, parent, plan, transactions, tre
 import {failingFirst, mostRelevant, worst} from '../page/health.js'
 import {commitIndex, logTails} from '../page/quorum.js'
 import {summarize} from '../page/summary.js'
+import {v1} from '../page/url.js'
 import {bytesFrom, bytesOf, diffLines, hexDump, hexError, hexOf, jsonError, textOf, toBase64} from '../page/value.js'
 import {duration, hostPort, joinNames, milliseconds} from '../page/format.js'
 
@@ -92,10 +93,9 @@ test('a plan is checked before it runs', () => {
   assert.deepEqual(sizes.map(batch => batch.steps.length), [1, 1, 2])
 })
 
-test('copied commands and API paths name exactly one key', () => {
+test('copied commands name exactly one key', () => {
   assert.deepEqual(['a', '-all', '/a', '/-a', '//a'].map(key => keyOperands(key).join(' ')), ['a', '-- -all', '//a', '//-a', '///a'])
   assert.equal(deleteCommand([entry('-all'), entry('/a b')]).text, "praetor kv delete -cas -modify-index=9 -- -all &&\npraetor kv delete -cas -modify-index=9 '//a b'")
-  assert.deepEqual(['a/b', '/a', 'a///b'].map(kvPath), ['kv/a/b', 'kv/%2Fa', 'kv/a/%2F/b'])
   assert.deepEqual(['/', '/a', '/a/', 'a//'].map(parent), ['', '/', '/', 'a/'])
 })
 
@@ -166,7 +166,7 @@ test('round-trip times and map layout', () => {
 
 test('commands can be pasted into a shell', () => {
   assert.equal(quote("it's"), "'it'\\''s'")
-  assert.equal(curl('txn', {method: 'PUT', body: '[1, 2]'}).text, "curl -X PUT --data-raw '[1, 2]' http://127.0.0.1:8500/v1/txn")
+  assert.equal(curl(v1`txn`, {method: 'PUT', body: '[1, 2]'}).text, "curl -X PUT --data-raw '[1, 2]' http://127.0.0.1:8500/v1/txn")
   assert.equal(praetor('kv get', 'a b').text, "praetor kv get 'a b'")
 })
 

@@ -12,6 +12,7 @@ import {heading} from '../heading.js'
 import {filter, memoize, rows, sideBySide} from '../list.js'
 import {withResponse, copy, empty, properties, icon, tagList} from '../components.js'
 import {aclsDisabled, tokenPath} from '../clusterstate.js'
+import {v1} from '../url.js'
 
 /** @typedef {import('../acl.js').Kind} Kind */
 /** @typedef {import('../acl.js').Item} Item */
@@ -20,26 +21,26 @@ import {aclsDisabled, tokenPath} from '../clusterstate.js'
 /** @type {Kind[]} */
 const kinds = ['token', 'policy', 'role']
 const icons = {token: 'access', policy: 'key', role: 'members'}
-const writeCheckPath = '/v1/' + explainPath({resource: 'acl', access: 'write'})
+const writeCheckPath = explainPath({resource: 'acl', access: 'write'})
 
 /** Returns the kind of list that the route selects, if any. @param {Route} route */
 const kindOf = route => kinds.find(kind => kind === route.query.kind)
 
 /** Returns the API path of a single policy. The policy list omits the rules. @param {string} id */
-const policyPath = id => `/v1/${pathOf('policy', id)}?stale`
+const policyPath = id => v1`acl/policy/${id}?stale`
 
 /** @type {import('../app.js').Page} */
 export const access = {
   name: 'access', title: 'Access', shortcut: 'a',
   paths(route) {
-    if (!kindOf(route)) return route.query.resource ? ['/v1/' + explainPath(route.query)] : []
+    if (!kindOf(route)) return route.query.resource ? [explainPath(route.query)] : []
     return [writeCheckPath, ...kinds.map(listPath), ...(kindOf(route) === 'policy' && route.id ? [policyPath(route.id)] : [])]
   },
   copy(route) {
     const kind = kindOf(route)
     const {resource, access = 'read', name} = route.query
     if (!kind) return [curl(explainPath(route.query)), praetor('acl explain', ...(resource ? [`${resource}:${access}`, name].filter(Boolean) : []))]
-    return route.id ? [curl(pathOf(kind, route.id)), praetor(`acl ${kind} read`, idFlag(kind, route.id))] : [curl('acl/' + plural[kind].toLowerCase()), praetor(`acl ${kind} list`)]
+    return route.id ? [curl(pathOf(kind, route.id)), praetor(`acl ${kind} read`, idFlag(kind, route.id))] : [curl(v1`acl/${plural[kind].toLowerCase()}`), praetor(`acl ${kind} list`)]
   },
   draw(route) {
     const kind = kindOf(route)

@@ -10,13 +10,14 @@ import {withResponse, empty, icon, serverList, statusIcon} from '../components.j
 import {commitIndex, logTails} from '../quorum.js'
 import {diagnosis, serversPath} from '../clusterstate.js'
 import {milliseconds, formatRTT} from '../format.js'
+import {v1} from '../url.js'
 
 /** @typedef {import('../summary.js').Server} Server */
 /** @typedef {{Name: string, State: string, Incarnation: number, Server: boolean}} Member */
 /** @typedef {{Node: string, Coord: import('../distance.js').Coordinate}} NodeCoordinate */
 
-const gossipPath = '/v1/internal/ui/gossip'
-const coordinatesPath = '/v1/coordinate/nodes?stale'
+const gossipPath = v1`internal/ui/gossip`
+const coordinatesPath = v1`coordinate/nodes?stale`
 
 /** The number of trailing log entries to draw. */
 const logTailLength = 32
@@ -28,7 +29,7 @@ const maxLabeledNodes = 40
 export const cluster = {
   name: 'cluster', title: 'Cluster', shortcut: 'c', permissions: 'node:read on the node',
   paths: () => [gossipPath, coordinatesPath],
-  copy: () => [curl('agent/status'), praetor('status'), praetor('operator autopilot state'), praetor('operator raft list-peers')],
+  copy: () => [curl(v1`agent/status`), praetor('status'), praetor('operator autopilot state'), praetor('operator raft list-peers')],
   draw: route => html`${heading(cluster)}
     <section class="raft"><h2>Consensus</h2>${consensus()}</section>
     <section class="gossip"><h2>Gossip</h2><div><div class="map">${withResponse(coordinatesPath, 'No coordinates yet', nodes => map(nodes, app.body(gossipPath) ?? [], route.query.from ?? ''))}</div>

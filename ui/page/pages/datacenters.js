@@ -10,6 +10,7 @@ import {heading} from '../heading.js'
 import {withResponse, icon, loading, serverList} from '../components.js'
 import * as clusterState from '../clusterstate.js'
 import {count} from '../format.js'
+import {v1} from '../url.js'
 
 /** The maximum number of datacenters to watch. An agent accepts 32 paths per connection. */
 const maxWatched = 8
@@ -25,7 +26,7 @@ const names = () => [...(app.body(clusterState.datacentersPath) ?? [])].sort()
 export const datacenters = {
   name: 'datacenters', title: 'Datacenters', shortcut: 'd',
   paths: () => names().slice(0, maxWatched).flatMap(dc => Object.values(pathsFor(dc))),
-  copy: () => [curl('catalog/datacenters'), praetor('catalog datacenters'), praetor('members', '-wan')],
+  copy: () => [curl(v1`catalog/datacenters`), praetor('catalog datacenters'), praetor('members', '-wan')],
   draw: () => html`${heading(datacenters, app.body(clusterState.datacentersPath)?.length)}${withResponse(clusterState.datacentersPath, 'None', () => html`<div class="cards">${names().map(card)}</div>`)}`,
 }
 

@@ -9,16 +9,17 @@ import {heading} from '../heading.js'
 import {withResponse, icon, toast} from '../components.js'
 import {isRemoteDC} from '../clusterstate.js'
 import {bytesOf, hexDump, textOf} from '../value.js'
+import {v1} from '../url.js'
 
 /** @typedef {{ID: string, Name: string, Payload: string | null, NodeFilter: string, ServiceFilter: string, TagFilter: string, LTime: number}} UserEvent */
 
-const eventsPath = '/v1/event/list'
+const eventsPath = v1`event/list`
 
 /** @type {import('../app.js').Page} */
 export const events = {
   name: 'events', title: 'Events', shortcut: 'e', permissions: 'event:read on the event',
   paths: () => [eventsPath],
-  copy: () => [curl('event/list'), praetor('watch', '-type=event')],
+  copy: () => [curl(v1`event/list`), praetor('watch', '-type=event')],
   draw: () => html`${heading(events)}<div class="columns">
     <section><h2>User events</h2>${isRemoteDC() ? html`<p class="notice">This list shows events in the agent's own datacenter. Events that you fire here are sent to ${selectedDC}.</p>` : nothing}${withResponse(eventsPath, 'None', (/** @type {UserEvent[]} */ list) => html`<ul class="lines">${[...list].reverse().map(event => html`<li>${icon('events')}<b>${event.Name}</b>
         <span class="mono payload">${payload(event)}</span><span class="fill"></span><span class="dim">${[event.NodeFilter, event.ServiceFilter, event.TagFilter].filter(Boolean).join(' ')}</span></li>`)}</ul>
@@ -38,7 +39,7 @@ function payload({Payload}) {
 function readForm(form) {
   const fields = new FormData(form)
   const name = String(fields.get('name'))
-  return {name, payload: String(fields.get('payload')), path: 'event/fire/' + encodeURIComponent(name)}
+  return {name, payload: String(fields.get('payload')), path: v1`event/fire/${name}`}
 }
 
 /** @param {Event} event */

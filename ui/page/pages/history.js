@@ -7,7 +7,7 @@
 
 import {html, nothing} from '../vendor/lit-html.js'
 import {app} from '../app.js'
-import {encode, kvPath, link} from '../route.js'
+import {link} from '../route.js'
 import {empty, icon, loading, withResponse} from '../components.js'
 import {curl, operands, praetor} from '../copy.js'
 import {search} from '../filter.js'
@@ -18,6 +18,7 @@ import {confirmUntrack, keyArguments, openTrackForm} from '../historydialogs.js'
 import {exactTime, isFolder, keyHistoryPath, limit, olderButton, truncations, unavailable} from '../historyview.js'
 import {keyHistory, keyHistoryPaths, trackedPath} from '../keyhistory.js'
 import {filter, memoize, rows, sideBySide} from '../list.js'
+import {v1, withParams, withSlashes} from '../url.js'
 
 /** @typedef {import('../app.js').Route} Route */
 /** @typedef {import('../history.js').HealthEvent} HealthEvent */
@@ -26,7 +27,7 @@ import {filter, memoize, rows, sideBySide} from '../list.js'
  * and index.
  * @typedef {{id: string, at: string, n: string, time: string | null, icon: unknown, state: string, subject: string, text: string}} Row */
 
-const healthPath = () => `/v1/history/health?stale&limit=${limit()}`
+const healthPath = () => v1`history/health?stale&limit=${limit()}`
 
 /** Splits a route's ID into the kind of subject and its name.
  * @param {Route} route */
@@ -44,10 +45,10 @@ export const history = {
   },
   copy(route) {
     const {kind, name} = selection(route)
-    if (kind === 'tracked') return [curl('history/tracked'), praetor('kv track')]
-    if (kind === 'kv') return [curl(`history/${kvPath(name)}${isFolder(name) ? '?recurse' : ''}`), praetor('kv history', ...keyArguments(name))]
-    if (kind === 'service' || kind === 'node') return [curl(`history/${kind}/${encode(name)}`), praetor('history', ...(kind === 'node' ? [`-node=${name}`] : operands(name)))]
-    return [curl('history/health'), curl('history/kv/?recurse'), praetor('history')]
+    if (kind === 'tracked') return [curl(v1`history/tracked`), praetor('kv track')]
+    if (kind === 'kv') return [curl(withParams(v1`history/kv/${withSlashes(name)}`, {recurse: isFolder(name)})), praetor('kv history', ...keyArguments(name))]
+    if (kind === 'service' || kind === 'node') return [curl(v1`history/${kind}/${name}`), praetor('history', ...(kind === 'node' ? [`-node=${name}`] : operands(name)))]
+    return [curl(v1`history/health`), curl(v1`history/kv/?recurse`), praetor('history')]
   },
   draw: route => sideBySide(html`${heading(history, undefined, html`<a class="button" href=${link('history', 'tracked')}>Tracked keys</a>`)}
     ${filter('Filter by service, node or key')}${unavailable(healthPath()) ?? list(route)}`, detail(route)),

@@ -2,7 +2,7 @@
 
 import {html, nothing} from '../vendor/lit-html.js'
 import {app} from '../app.js'
-import {link, kvPath} from '../route.js'
+import {link} from '../route.js'
 import {curl, keyOperands, praetor} from '../copy.js'
 import {drafts} from '../drafts.js'
 import {editor, entryPath, newKeyForm, planButtons} from '../editor.js'
@@ -13,11 +13,12 @@ import {emptyList, rows, memoize, filter, sideBySide} from '../list.js'
 import {withResponse, empty, icon, isForbidden} from '../components.js'
 import {mayBeFiltered} from '../clusterstate.js'
 import {count} from '../format.js'
+import {v1, withSlashes} from '../url.js'
 
 /** @typedef {import('../app.js').Route} Route */
 /** @typedef {import('../folder.js').TreeRow} TreeRow */
 
-const allKeysPath = '/v1/kv/?keys&stale'
+const allKeysPath = v1`kv/?keys&stale`
 
 /** The maximum number of folders to watch. An agent accepts 32 paths per connection. */
 const maxWatched = 20
@@ -31,7 +32,7 @@ const watchedFolders = key => { const all = folders(key); return all.length > ma
 export const kv = {
   name: 'kv', title: 'Key/Value', shortcut: 'k', permissions: 'key:read on the key',
   paths: route => [...(route.query.q ? [allKeysPath, ...(isKey(route.id) ? [] : [listingPath(route.id)])] : watchedFolders(route.id).map(listingPath)), ...(route.id ? [entryPath(route.id), ...keyHistoryPaths(route.id)] : [])],
-  copy: route => (isKey(route.id) ? [curl(kvPath(route.id) + '?raw'), praetor('kv get', ...keyOperands(route.id))] : [curl(kvPath(route.id) + '?recurse'), praetor('kv get', '-recurse', ...keyOperands(route.id))]),
+  copy: route => (isKey(route.id) ? [curl(v1`kv/${withSlashes(route.id)}?raw`), praetor('kv get', ...keyOperands(route.id))] : [curl(v1`kv/${withSlashes(route.id)}?recurse`), praetor('kv get', '-recurse', ...keyOperands(route.id))]),
   draw: route => sideBySide(html`
     ${heading(kv, undefined, html`<a class="button" href=${link('kv', parent(route.id + (route.id.endsWith('/') ? 'x' : '')), {new: '1'})}>New key</a>`)}
     ${filter('Search keys')}${route.query.q ? searchResults(route) : treeView(route)}`, detail(route)),

@@ -12,10 +12,11 @@ import {emptyList, rows, filter, sideBySide} from '../list.js'
 import {withResponse, icon, statusIcon} from '../components.js'
 import {isRemoteDC} from '../clusterstate.js'
 import {hostPort} from '../format.js'
+import {v1} from '../url.js'
 
 /** @typedef {{Name: string, Addr: string, Port: number, Status: number, Tags: Record<string, string>, ProtocolMax: number}} Member */
 
-const listPath = (/** @type {import('../app.js').Route} */ route) => withFilter('/v1/agent/members', route.query.q)
+const listPath = (/** @type {import('../app.js').Route} */ route) => withFilter(v1`agent/members`, route.query.q)
 
 /** The names of member states, indexed by status code. */
 const states = ['none', 'alive', 'leaving', 'left', 'failed']
@@ -27,7 +28,7 @@ const stateOf = ({Status}) => (Status === 4 ? 'critical' : Status === 1 ? 'passi
 export const members = {
   name: 'members', title: 'Members', shortcut: 'm', permissions: 'node:read on the member',
   paths: route => [listPath(route)],
-  copy: route => [curl(withFilter('agent/members', route.query.q)), praetor('members')],
+  copy: route => [curl(withFilter(v1`agent/members`, route.query.q)), praetor('members')],
   draw: route => sideBySide(html`
     ${heading(members, app.body(listPath(route))?.length)}${filter('Filter by name, address, tag, or is:failing')}
     ${isRemoteDC() ? html`<p class="notice">This list shows the members of the agent's own datacenter, not of ${selectedDC}.</p>` : nothing}

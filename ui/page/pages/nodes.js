@@ -3,8 +3,8 @@
 
 import {html, svg, nothing} from '../vendor/lit-html.js'
 import {app} from '../app.js'
-import {put} from '../api.js'
-import {link, encode} from '../route.js'
+import {put, read} from '../api.js'
+import {link} from '../route.js'
 import {checkList} from '../checks.js'
 import {curl, operands, praetor} from '../copy.js'
 import {confirm} from '../dialog.js'
@@ -17,6 +17,7 @@ import {emptyList, rows, memoize, filter, sideBySide} from '../list.js'
 import {withResponse, copyable, empty, properties, icon, statusIcon, tagList, toast} from '../components.js'
 import {diagnosis, isLeaderless, isRemoteDC, mayBeFiltered, serversPath} from '../clusterstate.js'
 import {count, formatRTT, hostPort} from '../format.js'
+import {v1} from '../url.js'
 
 /** @typedef {import('../app.js').Route} Route */
 /** @typedef {import('../health.js').Check} Check */
@@ -24,19 +25,19 @@ import {count, formatRTT, hostPort} from '../format.js'
 /** @typedef {{ID: string, Service: string, Tags: string[], Address: string, Port: number}} Service */
 /** @typedef {{Node: string, Coord: import('../distance.js').Coordinate}} NodeCoordinate */
 
-const listPath = (/** @type {Route} */ route) => withFilter('/v1/internal/ui/nodes?stale', route.query.q)
-const coordinatesPath = '/v1/coordinate/nodes?stale'
+const listPath = (/** @type {Route} */ route) => withFilter(v1`internal/ui/nodes?stale`, route.query.q)
+const coordinatesPath = v1`coordinate/nodes?stale`
 const pathsFor = (/** @type {string} */ node) => ({
-  services: `/v1/catalog/node-services/${encode(node)}?stale`,
-  checks: `/v1/health/node/${encode(node)}?stale`,
-  sessions: `/v1/session/node/${encode(node)}?stale`,
+  services: v1`catalog/node-services/${node}?stale`,
+  checks: v1`health/node/${node}?stale`,
+  sessions: v1`session/node/${node}?stale`,
 })
 
 /** @type {import('../app.js').Page} */
 export const nodes = {
   name: 'nodes', title: 'Nodes', shortcut: 'n', permissions: 'node:read on the node, and service:read on its services',
   paths: route => (route.id ? [listPath(route), coordinatesPath, ...Object.values(pathsFor(route.id)), ...healthHistoryPaths('node', route.id)] : [listPath(route)]),
-  copy: route => (route.id ? [curl(`catalog/node-services/${encode(route.id)}`), praetor('catalog services', `-node=${route.id}`)] : [curl(withFilter('catalog/nodes', route.query.q)), praetor('catalog nodes', '-detailed')]),
+  copy: route => (route.id ? [curl(v1`catalog/node-services/${route.id}`), praetor('catalog services', `-node=${route.id}`)] : [curl(withFilter(v1`catalog/nodes`, route.query.q)), praetor('catalog nodes', '-detailed')]),
   draw: route => sideBySide(html`
     ${heading(nodes, app.body(listPath(route))?.length)}${filter('Filter by name, address, metadata, or is:critical')}
     ${withResponse(listPath(route), 'No nodes', body => list(body, route))}`,
@@ -107,10 +108,12 @@ function confirmRemove(name, isDown) {
   confirm({
     title: `Remove ${name}?`, button: 'Remove',
     text: html`<p>Its services and checks will be removed from the catalog. ${isDown ? 'If its agent restarts, it will register them again.' : 'It has no agent, but whatever registered it may do so again.'}</p>`,
-    copy: [...(isDown ? [praetor('force-leave', ...operands(name))] : []), curl('catalog/deregister', {method: 'PUT', body})],
+    copy: [...(isDown ? [praetor('force-leave', ...operands(name))] : []), curl(v1`catalog/deregister`, {method: 'PUT', body})],
     async action() {
-      if (isDown) await put(`agent/force-leave/${encode(name)}`).catch(() => {}) // gossip may already have removed it
-      await put('catalog/deregister', body)
+      // The agent takes a name that is not a member's, such as s1.dc2, for a server in another datacenter.
+      const members = /** @type {{Name: string}[] | null} */ (isDown ? await read(v1`internal/ui/gossip`) : [])
+      if (members?.some(member => member.Name === name) ?? true) await put(v1`agent/force-leave/${name}`).catch(() => {}) // gossip may already have removed it
+      await put(v1`catalog/deregister`, body)
       location.hash = link('nodes')
       toast(`Removed ${name}`)
     },

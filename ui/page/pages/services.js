@@ -2,7 +2,7 @@
 
 import {html, nothing} from '../vendor/lit-html.js'
 import {app} from '../app.js'
-import {link, encode} from '../route.js'
+import {link} from '../route.js'
 import {withFilter, pairs, search} from '../filter.js'
 import {stateOf, worst, mostRelevant, failingFirst} from '../health.js'
 import {emptyList, rows, memoize, filter, sideBySide} from '../list.js'
@@ -14,6 +14,7 @@ import {failingSince, failureNotice, healthHistory, healthHistoryPaths} from '..
 import {diagnosis} from '../clusterstate.js'
 import {deregister} from '../deregister.js'
 import {count, hostPort} from '../format.js'
+import {v1} from '../url.js'
 
 /** @typedef {import('../health.js').Check} Check */
 /** @typedef {import('../app.js').Route} Route */
@@ -22,8 +23,8 @@ import {count, hostPort} from '../format.js'
 /** @typedef {{Node: {Node: string, Address: string, Datacenter: string, Meta: Record<string, string>}, Checks: Check[],
  *   Service: {ID: string, Service: string, Tags: string[], Address: string, Port: number, Meta: Record<string, string>, Weights: {Passing: number, Warning: number}}}} Instance */
 
-const listPath = (/** @type {Route} */ route) => withFilter('/v1/internal/ui/services?stale', route.query.q)
-const instancesPath = (/** @type {Route} */ route) => withFilter(`/v1/health/service/${encode(route.id)}?stale`, route.query.i)
+const listPath = (/** @type {Route} */ route) => withFilter(v1`internal/ui/services?stale`, route.query.q)
+const instancesPath = (/** @type {Route} */ route) => withFilter(v1`health/service/${route.id}?stale`, route.query.i)
 
 /** The number of instances to show until the user clicks "Show all". */
 const maxInstances = 200
@@ -32,8 +33,8 @@ const maxInstances = 200
 export const services = {
   name: 'services', title: 'Services', shortcut: 's', permissions: 'service:read on the service and node:read on its node',
   paths: route => (route.id ? [listPath(route), instancesPath(route), ...healthHistoryPaths('service', route.id)] : [listPath(route)]),
-  copy: route => (route.id ? [curl(withFilter(`health/service/${encode(route.id)}`, route.query.i)), praetor('watch', '-type=service', `-service=${route.id}`)]
-    : [curl(withFilter('internal/ui/services', route.query.q)), praetor('catalog services', '-tags')]),
+  copy: route => (route.id ? [curl(withFilter(v1`health/service/${route.id}`, route.query.i)), praetor('watch', '-type=service', `-service=${route.id}`)]
+    : [curl(withFilter(v1`internal/ui/services`, route.query.q)), praetor('catalog services', '-tags')]),
   draw: route => sideBySide(html`
     ${heading(services, app.body(listPath(route))?.length)}${filter('Filter by name, tag, meta, or is:critical')}
     ${withResponse(listPath(route), 'No services', body => list(body, route))}`,

@@ -4,7 +4,7 @@
 import {html, nothing} from '../vendor/lit-html.js'
 import {app} from '../app.js'
 import {put, read} from '../api.js'
-import {link, encode} from '../route.js'
+import {link} from '../route.js'
 import {curl, operands, praetor} from '../copy.js'
 import {confirm} from '../dialog.js'
 import {search} from '../filter.js'
@@ -12,10 +12,11 @@ import {heading} from '../heading.js'
 import {emptyList, rows, filter, sideBySide} from '../list.js'
 import {withResponse, copyable, empty, properties, icon, toast} from '../components.js'
 import {count, duration} from '../format.js'
+import {v1} from '../url.js'
 
 /** @typedef {{ID: string, Name: string, Node: string, LockDelay: number, Behavior: string, TTL: string, NodeChecks: string[] | null, ServiceChecks: {ID: string}[] | null, CreateIndex: number}} Session */
 
-const listPath = '/v1/session/list?stale'
+const listPath = v1`session/list?stale`
 
 /** The keys that each session holds. They are loaded on demand, because finding them requires reading
  * all keys.
@@ -26,7 +27,7 @@ const heldKeys = new Map()
 export const sessions = {
   name: 'sessions', title: 'Sessions', shortcut: 'l', permissions: 'session:read on the node of the session',
   paths: () => [listPath],
-  copy: route => (route.id ? [curl(`session/info/${encode(route.id)}`), praetor('session info', ...operands(route.id))] : [curl('session/list'), praetor('session list')]),
+  copy: route => (route.id ? [curl(v1`session/info/${route.id}`), praetor('session info', ...operands(route.id))] : [curl(v1`session/list`), praetor('session list')]),
   draw: route => sideBySide(html`
     ${heading(sessions, app.body(listPath)?.length)}${filter('Filter by name, node or ID')}
     ${withResponse(listPath, 'No sessions', body => {
@@ -55,7 +56,7 @@ function detail(id) {
 
 /** Reads all keys to find out which session holds each. */
 async function loadHeldKeys() {
-  const entries = /** @type {import('../folder.js').Entry[]} */ ((await read('kv/?recurse&stale')) ?? [])
+  const entries = /** @type {import('../folder.js').Entry[]} */ ((await read(v1`kv/?recurse&stale`)) ?? [])
   heldKeys.clear()
   for (const session of /** @type {Session[]} */ (app.body(listPath) ?? [])) heldKeys.set(session.ID, [])
   for (const {Session, Key} of entries) if (Session) heldKeys.get(Session)?.push(Key)
@@ -69,9 +70,9 @@ async function confirmDestroy(session) {
     title: `Destroy session ${session.Name}?`, button: 'Destroy',
     text: html`<p>${keys.length ? html`${count(keys.length, 'key')} will be ${session.Behavior === 'delete' ? html`<b>deleted</b>` : 'released'}:` : 'This session holds no keys that you can read.'}</p>
       <ol class="plan">${keys.slice(0, 100).map(key => html`<li>${key}</li>`)}</ol>`,
-    copy: [curl(`session/destroy/${encode(session.ID)}`, {method: 'PUT'}), praetor('session destroy', session.ID)],
+    copy: [curl(v1`session/destroy/${session.ID}`, {method: 'PUT'}), praetor('session destroy', ...operands(session.ID))],
     async action() {
-      await put(`session/destroy/${encode(session.ID)}`)
+      await put(v1`session/destroy/${session.ID}`)
       location.hash = link('sessions')
       toast('Session destroyed')
     },
