@@ -184,10 +184,7 @@ func (t *Txn) TakeEnded() []string {
 }
 
 // HasSession reports whether a session exists, taking uncommitted changes into account.
-func (t *Txn) HasSession(id string) bool {
-	_, ok := t.sessions().byID.Get(id)
-	return ok
-}
+func (t *Txn) HasSession(id string) bool { return t.sessions().byID.Has(id) }
 
 // Invalidate ends all sessions of a node that depend on a check, because the
 // check is critical or was removed. If check is "", it ends all sessions of the
@@ -209,10 +206,7 @@ func (t *Txn) Invalidate(index uint64, node, check string) {
 
 // Delayed reports whether the key is in a lock-delay, taking uncommitted changes into
 // account.
-func (t *Txn) Delayed(key string) bool {
-	_, ok := t.sessions().delays.Get(key)
-	return ok
-}
+func (t *Txn) Delayed(key string) bool { return t.sessions().delays.Has(key) }
 
 // startLockDelay stores d and records its timer.
 func (t *sessionsTxn) startLockDelay(d Delay) {

@@ -70,22 +70,6 @@ type prefixTombstoneTxn struct {
 	txn radix.Txn[record] // the transaction on prefixTombstone.keys
 }
 
-func openPrefixTombstones(prefixes []prefixTombstone) (txns []*prefixTombstoneTxn) {
-	for _, p := range prefixes {
-		txns = append(txns, &prefixTombstoneTxn{prefixTombstone: p, txn: p.keys.Txn()})
-	}
-	return txns
-}
-
-func commitPrefixTombstones(txns []*prefixTombstoneTxn) (prefixes []prefixTombstone) {
-	for _, p := range txns {
-		if p.keys = p.txn.Commit(); p.keys.Len() > 0 {
-			prefixes = append(prefixes, p.prefixTombstone)
-		}
-	}
-	return prefixes
-}
-
 // addPrefixTombstone adds a prefixTombstone for keys that were deleted at index. It
 // returns false if the caller must create individual tombstones instead, because there
 // are too few keys or too many prefix tombstones.

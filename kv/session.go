@@ -273,25 +273,14 @@ func readSession(r *wire.Reader) *Session {
 		Behavior:  Behavior(r.String(MaxSessionID)),
 		LockDelay: readDuration(r), TTL: readDuration(r),
 	}
-	for range readCount(r, 1) {
+	for range r.CountUpTo(1, MaxSessionChecks, "checks") {
 		s.NodeChecks = append(s.NodeChecks, r.String(maxSessionName))
 	}
-	for range readCount(r, 2) {
+	for range r.CountUpTo(2, MaxSessionChecks, "checks") {
 		s.ServiceChecks = append(s.ServiceChecks, ServiceCheck{ID: r.String(maxSessionName), Namespace: r.String(maxSessionName)})
 	}
 	s.CreateIndex, s.ModifyIndex = r.Uvarint(), r.Uvarint()
 	return s
-}
-
-// readCount reads the number of checks that follow. Each check takes at least minSize
-// bytes.
-func readCount(r *wire.Reader, minSize int) int {
-	n := r.Count(minSize)
-	if n > MaxSessionChecks {
-		r.Fail(fmt.Errorf("%w: %d checks, limit is %d", wire.ErrTooLong, n, MaxSessionChecks))
-		return 0
-	}
-	return n
 }
 
 // readDuration reads a duration of at most MaxSessionTTL.

@@ -34,36 +34,32 @@ func (s *State) Save(w io.Writer) error {
 // write writes the whole state to w. It ignores write errors, so w must either never
 // fail or retain its error, as a bufio.Writer does.
 func (s *State) write(w io.Writer) {
-	var frame, payload []byte
-	writeFrame := func() {
+	var frame []byte
+	writeFrame := func(payload []byte) []byte {
 		frame = wire.AppendFrame(frame[:0], payload)
 		w.Write(frame)
+		return payload[:0]
 	}
-	payload = append([]byte(snapshotMagic), snapshotVersion)
+	buf := append([]byte(snapshotMagic), snapshotVersion)
 	for _, n := range s.headerFields() {
-		payload = wire.AppendUvarint(payload, n)
+		buf = wire.AppendUvarint(buf, n)
 	}
-	writeFrame()
+	buf = writeFrame(buf)
 	for key, r := range s.entries.All("", nil) {
 		e := r.entry(key)
-		payload = AppendEntry(payload[:0], &e)
-		writeFrame()
+		buf = writeFrame(AppendEntry(buf, &e))
 	}
 	writeTombstones := func(set tombstones) {
 		for key, tomb := range set.since(0, "") {
-			payload = wire.AppendString(payload[:0], key)
-			payload = wire.AppendUvarint(payload, tomb)
-			writeFrame()
+			buf = writeFrame(wire.AppendUvarint(wire.AppendString(buf, key), tomb))
 		}
 	}
 	writeTombstones(s.deleted)
 	for _, sess := range s.sessions.byID.All("", nil) {
-		payload = AppendSession(payload[:0], sess)
-		writeFrame()
+		buf = writeFrame(AppendSession(buf, sess))
 	}
 	for _, d := range s.sessions.delays.All("", nil) {
-		payload = appendDelay(payload[:0], d)
-		writeFrame()
+		buf = writeFrame(appendDelay(buf, d))
 	}
 	writeTombstones(s.sessions.ended)
 	writeTombstones(s.sessions.endedByNode)
@@ -87,24 +83,25 @@ func Load(r io.Reader) (*State, error) { return LoadKeys(r, 0) }
 // LoadKeys is like Load, but prepares the state for State.Merge: if index is nonzero,
 // it becomes the CreateIndex and ModifyIndex of every key.
 func LoadKeys(r io.Reader, index uint64) (*State, error) {
-	l := &loader{src: r, txn: New().Txn(), keyIndex: index}
-	header := l.readHeader()
+	l := &loader{FrameReader: wire.FrameReader{Src: r, Limit: maxFrameSize}, txn: New().Txn(), keyIndex: index}
+	var header [9]uint64
+	l.ReadFrames(1, func(r *wire.Reader) { header = readHeader(r) })
 	t, sessTxn := l.txn, l.txn.sessions()
 	// The positions in header are those of headerFields.
 	t.deleted.floor, sessTxn.ended.floor, sessTxn.endedByNode.floor = header[0], header[5], header[7]
 	l.loadEntries(header[1])
-	l.readFrames(header[2], func(r *wire.Reader) { l.loadTombstone(r, &t.deleted, MaxKey, containsFunc(&t.entries)) })
+	l.readSorted(header[2], func(r *wire.Reader) { l.loadTombstone(r, &t.deleted, MaxKey, t.entries.Has) })
 	l.run.flush(&t.deleted)
-	l.readFrames(header[3], l.loadSession)
-	l.readFrames(header[4], l.loadDelay)
-	l.readFrames(header[6], func(r *wire.Reader) { l.loadTombstone(r, &sessTxn.ended, MaxSessionID, containsFunc(&sessTxn.byID)) })
-	l.readFrames(header[8], func(r *wire.Reader) {
+	l.readSorted(header[3], l.loadSession)
+	l.readSorted(header[4], l.loadDelay)
+	l.readSorted(header[6], func(r *wire.Reader) { l.loadTombstone(r, &sessTxn.ended, MaxSessionID, sessTxn.byID.Has) })
+	l.readSorted(header[8], func(r *wire.Reader) {
 		// A node can have both live sessions and a tombstone, so no name is rejected.
 		l.loadTombstone(r, &sessTxn.endedByNode, maxSessionName, func(string) bool { return false })
 	})
 	l.checkHolders()
-	if l.err != nil {
-		return nil, fmt.Errorf("kv: load snapshot: %w", l.err)
+	if l.Err != nil {
+		return nil, fmt.Errorf("kv: load snapshot: %w", l.Err)
 	}
 	s := l.txn.Commit()
 	s.deleted.tombs.RebuildTimestamps(tombstoneTimestamp)
@@ -112,58 +109,23 @@ func LoadKeys(r io.Reader, index uint64) (*State, error) {
 	return s, nil
 }
 
-// loader reads a snapshot frame by frame. It retains the first error.
+// loader reads a snapshot frame by frame.
 type loader struct {
-	src     io.Reader
-	buf     []byte
-	frame   wire.Reader  // reads buf
+	wire.FrameReader
 	prevKey string       // the previous key of the same kind
 	run     tombstoneRun // key tombstones not yet stored
-	err     error
 	txn     *Txn
 
 	keyIndex uint64 // index to assign to every key; 0 keeps the saved indexes
 }
 
-// nextFrame reads one frame.
-func (l *loader) nextFrame() *wire.Reader {
-	if l.err == nil {
-		l.buf, l.err = wire.ReadFrame(l.src, l.buf, maxFrameSize)
-		if l.err == io.EOF {
-			l.err = io.ErrUnexpectedEOF
-		}
-	}
-	if l.err != nil {
-		l.buf = nil
-	}
-	l.frame = *wire.NewReader(l.buf)
-	return &l.frame
-}
-
-// closeFrame finishes reading a frame and reports whether loading has succeeded so far.
-func (l *loader) closeFrame(r *wire.Reader) bool {
-	if err := r.Close(); l.err == nil {
-		l.err = err
-	}
-	return l.err == nil
-}
-
-// readFrames reads n frames of one kind.
-func (l *loader) readFrames(n uint64, read func(*wire.Reader)) {
+// readSorted reads n frames of one kind, whose keys must be in order; see accept.
+func (l *loader) readSorted(n uint64, read func(*wire.Reader)) {
 	l.prevKey = ""
-	for range n {
-		r := l.nextFrame()
-		if l.err == nil {
-			read(r)
-		}
-		if l.err != nil {
-			return
-		}
-	}
+	l.ReadFrames(n, read)
 }
 
-func (l *loader) readHeader() (header [9]uint64) {
-	r := l.nextFrame()
+func readHeader(r *wire.Reader) (header [9]uint64) {
 	if magic := r.Next(len(snapshotMagic)); string(magic) != snapshotMagic {
 		r.Fail(fmt.Errorf("%w: not a kv snapshot", wire.ErrValue))
 	}
@@ -176,21 +138,18 @@ func (l *loader) readHeader() (header [9]uint64) {
 	for i := range header {
 		header[i] = r.Uvarint()
 	}
-	if !l.closeFrame(r) {
-		return [9]uint64{}
-	}
 	return header
 }
 
 // loadEntries reads n entries.
 func (l *loader) loadEntries(n uint64) {
 	var sorted radix.Builder[record]
-	l.readFrames(n, func(r *wire.Reader) {
+	l.readSorted(n, func(r *wire.Reader) {
 		e := readEntry(r)
 		if l.keyIndex > 0 {
 			e.CreateIndex, e.ModifyIndex = l.keyIndex, l.keyIndex
 		}
-		if l.closeFrame(r) && l.checkOrder(e.Key) {
+		if l.accept(r, e.Key) {
 			sorted.Add(e.Key, newRecord(&e))
 			l.txn.moveLock(e.Key, "", e.Session)
 		}
@@ -202,14 +161,6 @@ func (l *loader) loadEntries(n uint64) {
 	l.txn.entries = entries.Txn()
 }
 
-// containsFunc returns a function that reports whether t contains a key.
-func containsFunc[V any](t *radix.Txn[V]) func(string) bool {
-	return func(key string) bool {
-		_, ok := t.Get(key)
-		return ok
-	}
-}
-
 // loadTombstone reads a tombstone into set. Its key must be at most limit bytes long
 // and must not belong to a live record.
 func (l *loader) loadTombstone(r *wire.Reader, set *tombstonesTxn, limit int, exists func(string) bool) {
@@ -217,7 +168,7 @@ func (l *loader) loadTombstone(r *wire.Reader, set *tombstonesTxn, limit int, ex
 	if exists(key) || index <= set.floor {
 		r.Fail(fmt.Errorf("%w: tombstone of %q at index %d", wire.ErrValue, abbreviate(key), index))
 	}
-	if l.closeFrame(r) && l.checkOrder(key) {
+	if l.accept(r, key) {
 		if set == &l.txn.deleted { // one deletion may have left many tombstones
 			l.run.add(set, key, index)
 			return
@@ -231,7 +182,7 @@ func (l *loader) loadSession(r *wire.Reader) {
 	if err := sess.validate(); err != nil {
 		r.Fail(fmt.Errorf("%w: %w", wire.ErrValue, err))
 	}
-	if l.closeFrame(r) && l.checkOrder(sess.ID) {
+	if l.accept(r, sess.ID) {
 		l.txn.sessions().add(sess)
 	}
 }
@@ -241,7 +192,7 @@ func (l *loader) loadDelay(r *wire.Reader) {
 	if e, ok := l.txn.lookup(d.Key); ok && e.Session != "" || d.For <= 0 || d.For > MaxLockDelay {
 		r.Fail(fmt.Errorf("%w: lock-delay of %v on key %q", wire.ErrValue, d.For, abbreviate(d.Key)))
 	}
-	if l.closeFrame(r) && l.checkOrder(d.Key) {
+	if l.accept(r, d.Key) {
 		l.txn.sessions().delays.Insert(d.Key, d)
 	}
 }
@@ -250,21 +201,20 @@ func (l *loader) loadDelay(r *wire.Reader) {
 func (l *loader) checkHolders() {
 	for held := range l.txn.sessions().locks.All("") {
 		id, key, _ := strings.Cut(held, radix.Separator)
-		if _, ok := l.txn.sessions().byID.Get(id); !ok && l.err == nil {
-			l.err = fmt.Errorf("%w: key %q is locked by the unknown session %q", wire.ErrValue, abbreviate(key), abbreviate(id))
+		if !l.txn.sessions().byID.Has(id) && l.Err == nil {
+			l.Err = fmt.Errorf("%w: key %q is locked by the unknown session %q", wire.ErrValue, abbreviate(key), abbreviate(id))
 		}
 	}
 }
 
-// checkOrder reports whether key sorts after the previous key, and records an error if
-// it does not.
-func (l *loader) checkOrder(key string) bool {
-	if key <= l.prevKey {
-		l.err = fmt.Errorf("%w: key %q after %q", wire.ErrValue, abbreviate(key), abbreviate(l.prevKey))
-		return false
+// accept reports whether the frame in r was valid and fully read, and its key sorts after
+// the previous one. Otherwise, r holds the error.
+func (l *loader) accept(r *wire.Reader, key string) bool {
+	if r.Close() == nil && key <= l.prevKey {
+		r.Fail(fmt.Errorf("%w: key %q after %q", wire.ErrValue, abbreviate(key), abbreviate(l.prevKey)))
 	}
 	l.prevKey = key
-	return true
+	return r.Err() == nil
 }
 
 // AppendEntry appends the encoded form of an entry.

@@ -77,11 +77,21 @@ type tombstonesTxn struct {
 }
 
 func (ts tombstones) txn() tombstonesTxn {
-	return tombstonesTxn{tombs: ts.tombs.Txn(), prefixes: openPrefixTombstones(ts.prefixes), floor: ts.floor}
+	var prefixes []*prefixTombstoneTxn
+	for _, p := range ts.prefixes {
+		prefixes = append(prefixes, &prefixTombstoneTxn{prefixTombstone: p, txn: p.keys.Txn()})
+	}
+	return tombstonesTxn{tombs: ts.tombs.Txn(), prefixes: prefixes, floor: ts.floor}
 }
 
 func (t *tombstonesTxn) commit() tombstones {
-	return tombstones{tombs: t.tombs.Commit(), prefixes: commitPrefixTombstones(t.prefixes), floor: t.floor}
+	var prefixes []prefixTombstone
+	for _, p := range t.prefixes {
+		if p.keys = p.txn.Commit(); p.keys.Len() > 0 {
+			prefixes = append(prefixes, p.prefixTombstone)
+		}
+	}
+	return tombstones{tombs: t.tombs.Commit(), prefixes: prefixes, floor: t.floor}
 }
 
 // remove removes the tombstone of a key that has been re-created.

@@ -152,20 +152,16 @@ func (t *Txn) set(index uint64, c Command) {
 // put stores e unless the existing entry has the same content. Every command that
 // writes an entry goes through put.
 func (t *Txn) put(index uint64, e *Entry) {
-	holder := ""
 	old, ok := t.lookup(e.Key)
-	if ok {
-		if sameContent(&old, e) {
-			skipsUnchangedWrite.Hit()
-			return
-		}
-		holder = old.Session
+	if ok && sameContent(&old, e) {
+		skipsUnchangedWrite.Hit()
+		return
 	}
 	e.ModifyIndex = index
 	t.setTimestamp(index)
 	t.entries.Insert(e.Key, newRecord(e))
 	t.deleted.remove(e.Key) // the entry's ModifyIndex supersedes the tombstone
-	t.moveLock(e.Key, holder, e.Session)
+	t.moveLock(e.Key, old.Session, e.Session)
 	if t.observer != nil {
 		stored, _ := t.lookup(e.Key) // unlike e, it shares no memory with the command
 		t.observer.KeyChanged(old, stored)

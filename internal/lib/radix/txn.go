@@ -66,6 +66,12 @@ func (t *Txn[V]) Len() int { return t.next.Len() }
 // Get returns the value of key, including the changes so far.
 func (t *Txn[V]) Get(key string) (V, bool) { return t.next.Get(key, nil) }
 
+// Has reports whether key exists, including the changes so far.
+func (t *Txn[V]) Has(key string) bool {
+	_, ok := t.Get(key)
+	return ok
+}
+
 // All iterates over the entries whose keys begin with prefix, in key order,
 // including the changes so far. Do not change the transaction during the
 // iteration.

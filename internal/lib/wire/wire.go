@@ -164,6 +164,17 @@ func (r *Reader) Count(size int) int {
 	return int(n)
 }
 
+// CountUpTo is like Count, but also fails if there are more than limit elements. noun
+// names them in the error.
+func (r *Reader) CountUpTo(size, limit int, noun string) int {
+	n := r.Count(size)
+	if n > limit {
+		r.Fail(fmt.Errorf("%w: %d %s, limit is %d", ErrTooLong, n, noun, limit))
+		return 0
+	}
+	return n
+}
+
 // Bytes reads a length-prefixed byte slice of at most limit bytes. The slice
 // shares memory with the message; clone it to keep it longer.
 func (r *Reader) Bytes(limit int) []byte {
@@ -211,6 +222,32 @@ func ReadFrame(src io.Reader, buf []byte, limit int) ([]byte, error) {
 		return nil, fmt.Errorf("%w: frame of %d bytes, at most %d", ErrTooLong, n, limit)
 	}
 	return ReadIncremental(src, buf, int(n))
+}
+
+// A FrameReader decodes a stream in which the number of frames is known, such as a
+// snapshot. It never reads past the last frame that it is asked for.
+type FrameReader struct {
+	Src   io.Reader
+	Limit int   // maximum size of a frame, in bytes
+	Err   error // the first error; once it is set, nothing more is read
+
+	buf   []byte
+	frame Reader // reads buf; reused to save an allocation per frame
+}
+
+// ReadFrames calls decode for each of the next n frames. decode must consume the whole
+// frame, which is valid only during the call.
+func (f *FrameReader) ReadFrames(n uint64, decode func(*Reader)) {
+	for ; n > 0 && f.Err == nil; n-- {
+		switch f.buf, f.Err = ReadFrame(f.Src, f.buf, f.Limit); f.Err {
+		case io.EOF:
+			f.Err = io.ErrUnexpectedEOF
+		case nil:
+			f.frame = Reader{b: f.buf}
+			decode(&f.frame)
+			f.Err = f.frame.Close()
+		}
+	}
 }
 
 // initialAlloc is the size in bytes of ReadIncremental's first allocation.

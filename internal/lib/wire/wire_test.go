@@ -38,6 +38,8 @@ func TestReaderErrors(t *testing.T) {
 		{"overflowing uvarint", bytes.Repeat([]byte{0xff}, 11), func(r *Reader) { r.Uvarint() }, ErrValue},
 		{"bool of 2", []byte{2}, func(r *Reader) { r.Bool() }, ErrValue},
 		{"count beyond the message", []byte{200, 1, 0}, func(r *Reader) { r.Count(1) }, ErrShort},
+		{"count beyond its limit", []byte{2, 0, 0}, func(r *Reader) { r.CountUpTo(1, 1, "keys") }, ErrTooLong},
+		{"count at its limit", []byte{1, 0}, func(r *Reader) { r.Next(r.CountUpTo(1, 1, "keys")) }, nil},
 		{"bytes left over", []byte{1, 2}, func(r *Reader) { r.Byte() }, ErrTrailing},
 		{"Next beyond the message", []byte{1, 2}, func(r *Reader) { r.Next(3) }, ErrShort},
 	} {
@@ -48,6 +50,31 @@ func TestReaderErrors(t *testing.T) {
 				t.Errorf("got %v, want %v", err, tc.want)
 			}
 		})
+	}
+}
+
+func TestFrameReaderStopsAtFirstError(t *testing.T) {
+	for _, tc := range []struct {
+		frames []string
+		read   string
+		want   error
+	}{
+		{[]string{"a", "b", "c", "d"}, "abc", nil},
+		{[]string{"a", "b"}, "ab", io.ErrUnexpectedEOF},
+		{[]string{"a", "bb", "c"}, "ab", ErrTrailing},
+		{[]string{"a", "bbb", "c"}, "a", ErrTooLong},
+	} {
+		var stream, read []byte
+		for _, frame := range tc.frames {
+			stream = AppendFrame(stream, []byte(frame))
+		}
+		f := FrameReader{Src: bytes.NewReader(stream), Limit: 2}
+		decode := func(r *Reader) { read = append(read, r.Byte()) }
+		f.ReadFrames(2, decode)
+		f.ReadFrames(1, decode)
+		if string(read) != tc.read || !errors.Is(f.Err, tc.want) {
+			t.Errorf("%q: read %q with error %v, want %q and %v", tc.frames, read, f.Err, tc.read, tc.want)
+		}
 	}
 }
 
