@@ -88,8 +88,7 @@ func DecodeCommand(b []byte) (Command, error) {
 			c.Coordinates = append(c.Coordinates, decodeCoordinate(r))
 		}
 	case OpCreateQuery, OpUpdateQuery:
-		q := decodeQuery(r)
-		c.Query = &q
+		c.Query = new(decodeQuery(r))
 	case OpDeleteQuery:
 		c.QueryID = r.String(MaxName)
 	default:
@@ -128,8 +127,7 @@ func (r *Registration) hasCheckDefinitions() bool {
 func decodeRegistration(r *wire.Reader, version byte) Registration {
 	reg := Registration{Node: decodeNode(r), SkipNodeUpdate: r.Bool()}
 	if r.Bool() {
-		s := decodeService(r)
-		reg.Service = &s
+		reg.Service = new(decodeService(r))
 	}
 	for range readCount(r, MaxChecks) {
 		reg.Checks = append(reg.Checks, decodeCheck(r))

@@ -136,16 +136,8 @@ func decodeTargets(r *wire.Reader) []QueryTarget {
 	return list
 }
 
-// readCount reads an element count and fails r if it exceeds limit. Each element takes
-// at least one byte.
-func readCount(r *wire.Reader, limit int) int {
-	n := r.Count(1)
-	if n > limit {
-		r.Fail(fmt.Errorf("%w: %d elements, limit is %d", wire.ErrTooLong, n, limit))
-		return 0
-	}
-	return n
-}
+// readCount reads the number of elements that follow, each at least one byte long.
+func readCount(r *wire.Reader, limit int) int { return r.CountUpTo(1, limit, "elements") }
 
 func appendStrings(dst []byte, list []string) []byte {
 	return appendFields(wire.AppendUvarint(dst, uint64(len(list))), list...)

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"iter"
 	"slices"
 
 	"praetor/internal/lib/radix"
@@ -109,52 +108,34 @@ func (t *Txn) flushMarks() {
 // topics that take no name always count as nonempty: they have only a few marks, which
 // never need to be reaped.
 func (t *Txn) resultIsEmpty(kind topic, name string) bool {
-	isEmpty := false
 	switch kind {
 	case topicNode, topicNodeServices:
-		_, ok := t.nodes.Get(name)
-		isEmpty = !ok
+		return !t.nodes.Has(name)
 	case topicCoordinate:
-		_, ok := t.coordinates.Get(name)
-		isEmpty = !ok
+		return !t.coordinates.Has(name)
 	case topicQuery:
-		_, ok := t.queries.Get(name)
-		isEmpty = !ok
+		return !t.queries.Has(name)
 	case topicNodeID:
-		_, ok := t.ids.Get(name)
-		isEmpty = !ok
+		return !t.ids.Has(name)
 	case topicAddress:
-		isEmpty = isEmptySeq(t.addresses.All(radix.KeyPrefix(name)))
+		return t.addresses.Tree().Count(radix.KeyPrefix(name)) == 0
 	case topicNodeChecks:
-		isEmpty = isEmptySeq(t.checks.All(radix.KeyPrefix(name)))
+		return t.checks.Tree().Count(radix.KeyPrefix(name)) == 0
 	case topicInstances:
-		isEmpty = t.instanceTrees().count(name) == 0
+		return t.instanceTrees().count(name) == 0
 	case topicServiceChecks:
-		_, ok := t.counts.Get(checksCounts + name)
-		isEmpty = !ok
+		return !t.counts.Has(checksCounts + name)
 	}
-	return isEmpty
-}
-
-// isEmptySeq reports whether seq yields nothing.
-func isEmptySeq[V any](seq iter.Seq2[string, V]) bool {
-	for range seq {
-		return false
-	}
-	return true
+	return false
 }
 
 // reap discards the marks of empty results up to index upTo. It raises the floor to the
 // newest of them, so that no result's index decreases.
 func (m *marksTxn) reap(upTo uint64) {
-	var keys []string
-	for key, mark := range m.tombs.All("") {
+	m.tombs = m.tombs.Commit().Without(func(_ string, mark uint64) bool {
 		if mark <= upTo {
-			keys = append(keys, key)
 			m.floor = max(m.floor, mark)
 		}
-	}
-	for _, key := range keys {
-		m.tombs.Delete(key)
-	}
+		return mark <= upTo
+	}).Txn()
 }

@@ -253,36 +253,23 @@ func compareRefs(a, b instanceRef) int {
 	return cmp.Or(strings.Compare(a.node, b.node), strings.Compare(a.service, b.service))
 }
 
-// lanAddresses returns the node's LAN IP addresses for reverse lookups.
-func (n *Node) lanAddresses() []string {
-	return canonicalIPs(n.Address, n.TaggedAddresses["lan_ipv4"], n.TaggedAddresses["lan_ipv6"])
-}
-
-// lanAddresses returns the service's LAN IP addresses for reverse lookups.
-func (s *Service) lanAddresses() []string {
-	return canonicalIPs(s.Address, s.TaggedAddresses["lan_ipv4"].Address, s.TaggedAddresses["lan_ipv6"].Address)
-}
-
 // wanPrefix identifies WAN addresses in the reverse lookup views.
 const wanPrefix = "wan "
 
-// reverseKeys returns the node's keys in the reverse lookup view.
 func (n *Node) reverseKeys() []string {
-	tagged := n.TaggedAddresses
-	return withWAN(n.lanAddresses(), tagged["wan"], tagged["wan_ipv4"], tagged["wan_ipv6"])
+	return reverseKeys(n.Address, func(tag string) string { return n.TaggedAddresses[tag] })
 }
 
-// reverseKeys returns the service's keys in the reverse lookup view.
 func (s *Service) reverseKeys() []string {
-	tagged := s.TaggedAddresses
-	return withWAN(s.lanAddresses(), tagged["wan"].Address, tagged["wan_ipv4"].Address, tagged["wan_ipv6"].Address)
+	return reverseKeys(s.Address, func(tag string) string { return s.TaggedAddresses[tag].Address })
 }
 
-// withWAN returns lan followed by each WAN address that is not also a LAN address,
-// prefixed with wanPrefix.
-func withWAN(lan []string, wan ...string) []string {
+// reverseKeys returns the keys of a node or service in a reverse lookup view: its LAN IP
+// addresses, followed by each other WAN address, prefixed with wanPrefix.
+func reverseKeys(address string, tagged func(tag string) string) []string {
+	lan := canonicalIPs(address, tagged("lan_ipv4"), tagged("lan_ipv6"))
 	keys := lan
-	for _, a := range canonicalIPs(wan...) {
+	for _, a := range canonicalIPs(tagged("wan"), tagged("wan_ipv4"), tagged("wan_ipv6")) {
 		if !slices.Contains(lan, a) {
 			keys = append(keys, wanPrefix+a)
 		}

@@ -86,39 +86,6 @@ var ErrTemplateByID = errors.New("a query template can only be executed by a nam
 // MaxRegexp limits the regular expression of a template, in bytes.
 const MaxRegexp = 1024
 
-// queryTables holds the table of prepared queries and its views.
-type queryTables struct {
-	queries          radix.Tree[*Query]    // folded ID
-	names            radix.Tree[string]    // folded name -> folded ID
-	templates        radix.Tree[*template] // folded name; templates only
-	queriesBySession radix.Tree[string]    // session, folded ID -> folded ID
-}
-
-type queryTxn struct {
-	queries          radix.Txn[*Query]
-	names            radix.Txn[string]
-	templates        radix.Txn[*template]
-	queriesBySession radix.Txn[string]
-}
-
-func newQueryTables() queryTables {
-	return queryTables{
-		queries: radix.New[*Query](), names: radix.New[string](),
-		templates: radix.New[*template](), queriesBySession: radix.New[string](),
-	}
-}
-
-func (q queryTables) txn() queryTxn {
-	return queryTxn{queries: q.queries.Txn(), names: q.names.Txn(), templates: q.templates.Txn(), queriesBySession: q.queriesBySession.Txn()}
-}
-
-func (q *queryTxn) commit() queryTables {
-	return queryTables{
-		queries: q.queries.Commit(), names: q.names.Commit(),
-		templates: q.templates.Commit(), queriesBySession: q.queriesBySession.Commit(),
-	}
-}
-
 // Queries returns all prepared queries, sorted by ID.
 func (s *State) Queries(w *radix.Waiter) ([]*Query, uint64) {
 	index := s.marks.index(topicQueries, "", w)
@@ -172,7 +139,7 @@ func (t *Txn) createQuery(q *Query) error {
 	if err := t.checkQuery(q); err != nil {
 		return err
 	}
-	if _, exists := t.queries.Get(foldName(q.ID)); exists {
+	if t.queries.Has(foldName(q.ID)) {
 		return fmt.Errorf("register query %q: %w: a query with this ID already exists", q.ID, ErrConflict)
 	}
 	if holder, taken := t.names.Get(foldName(q.ID)); taken {
@@ -235,7 +202,7 @@ func (t *Txn) checkQuery(q *Query) error {
 	if err := q.Validate(); err != nil {
 		return err
 	}
-	if _, taken := t.queries.Get(foldName(q.Name)); taken && foldName(q.Name) != foldName(q.ID) {
+	if t.queries.Has(foldName(q.Name)) && foldName(q.Name) != foldName(q.ID) {
 		return fmt.Errorf("register query %q: %w: the name is the ID of another query", q.Name, ErrConflict)
 	}
 	holder, taken := t.names.Get(foldName(q.Name))

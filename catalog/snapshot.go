@@ -81,20 +81,20 @@ func appendIndexes(dst []byte, create, modify uint64) []byte {
 // Load reads a state written by Save, without reading past its end, and rebuilds the
 // views. It makes many small reads, so src should be buffered.
 func Load(src io.Reader) (*State, error) {
-	l := &loader{src: src, txn: New().Txn()}
+	l := &loader{FrameReader: wire.FrameReader{Src: src, Limit: maxFrameSize}, txn: New().Txn()}
 	h := l.readHeader()
-	l.readFrames(h.nodes, l.loadNode)
-	l.readFrames(h.services, l.loadService)
-	l.readFrames(h.checks, l.loadCheck)
-	l.readFrames(h.coordinates, l.loadCoordinate)
-	l.readFrames(h.queries, l.loadQuery)
+	l.ReadFrames(h.nodes, l.loadNode)
+	l.ReadFrames(h.services, l.loadService)
+	l.ReadFrames(h.checks, l.loadCheck)
+	l.ReadFrames(h.coordinates, l.loadCoordinate)
+	l.ReadFrames(h.queries, l.loadQuery)
 	l.txn.finishCommand()
 	// Loading the rows set marks at index 0. Replace them with the saved marks.
 	l.txn.marks = marksTxn{live: radix.New[uint64]().Txn(), tombs: radix.New[uint64]().Txn(), floor: h.floor}
-	l.readFrames(h.live, func(r *wire.Reader) { l.loadMark(r, &l.txn.marks.live) })
-	l.readFrames(h.tombs, func(r *wire.Reader) { l.loadMark(r, &l.txn.marks.tombs) })
-	if l.err != nil {
-		return nil, fmt.Errorf("catalog: load snapshot: %w", l.err)
+	l.ReadFrames(h.live, func(r *wire.Reader) { l.loadMark(r, &l.txn.marks.live) })
+	l.ReadFrames(h.tombs, func(r *wire.Reader) { l.loadMark(r, &l.txn.marks.tombs) })
+	if l.Err != nil {
+		return nil, fmt.Errorf("catalog: load snapshot: %w", l.Err)
 	}
 	s := l.txn.Commit()
 	s.marks.live.RebuildTimestamps(markTimestamp)
@@ -107,31 +107,15 @@ type header struct {
 	floor, nodes, services, checks, live, tombs, coordinates, queries uint64
 }
 
-// loader reads a snapshot frame by frame. It stops at the first error and retains it.
+// loader reads a snapshot frame by frame.
 type loader struct {
-	src     io.Reader
-	buf     []byte
-	err     error
+	wire.FrameReader
 	txn     *Txn
 	version byte
 }
 
-// readFrames reads n frames, calling decode for each.
-func (l *loader) readFrames(n uint64, decode func(*wire.Reader)) {
-	for ; n > 0 && l.err == nil; n-- {
-		if l.buf, l.err = wire.ReadFrame(l.src, l.buf, maxFrameSize); l.err == io.EOF {
-			l.err = io.ErrUnexpectedEOF
-		}
-		if l.err == nil {
-			r := wire.NewReader(l.buf)
-			decode(r)
-			l.err = r.Close()
-		}
-	}
-}
-
 func (l *loader) readHeader() (h header) {
-	l.readFrames(1, func(r *wire.Reader) {
+	l.ReadFrames(1, func(r *wire.Reader) {
 		if magic := r.Next(len(snapshotMagic)); string(magic) != snapshotMagic {
 			r.Fail(fmt.Errorf("%w: not a catalog snapshot", wire.ErrValue))
 		}
@@ -154,10 +138,7 @@ func (l *loader) readHeader() (h header) {
 func (l *loader) loadNode(r *wire.Reader) {
 	n := decodeNode(r)
 	n.CreateIndex, n.ModifyIndex = r.Uvarint(), r.Uvarint()
-	_, duplicate := l.txn.nodes.Get(foldName(n.Node))
-	_, taken := l.txn.ids.Get(foldName(n.ID))
-	l.checkRow(r, duplicate || taken, n.validate())
-	if r.Err() == nil {
+	if accept(r, l.txn.nodes.Has(foldName(n.Node)) || l.txn.ids.Has(foldName(n.ID)), n.validate()) {
 		l.txn.putNode(&n)
 	}
 }
@@ -165,10 +146,7 @@ func (l *loader) loadNode(r *wire.Reader) {
 func (l *loader) loadService(r *wire.Reader) {
 	node, s := r.String(maxMarkKeyLen), decodeService(r)
 	s.CreateIndex, s.ModifyIndex = r.Uvarint(), r.Uvarint()
-	_, ok := l.txn.nodes.Get(node)
-	_, duplicate := l.txn.services.Get(radix.Key(node, s.ID))
-	l.checkRow(r, !ok || duplicate, s.validate())
-	if r.Err() == nil {
+	if accept(r, !l.txn.nodes.Has(node) || l.txn.services.Has(radix.Key(node, s.ID)), s.validate()) {
 		l.txn.putService(node, &s)
 	}
 }
@@ -181,11 +159,10 @@ func (l *loader) loadCheck(r *wire.Reader) {
 	}
 	node := foldName(c.Node)
 	n, ok := l.txn.nodes.Get(node)
-	_, duplicate := l.txn.checks.Get(radix.Key(node, c.CheckID))
-	l.checkRow(r, !ok || n.Node != c.Node || duplicate, c.validate())
+	accept(r, !ok || n.Node != c.Node || l.txn.checks.Has(radix.Key(node, c.CheckID)), c.validate())
 	if c.ServiceID != "" {
 		s, ok := l.txn.services.Get(radix.Key(node, c.ServiceID))
-		if l.checkRow(r, !ok, nil); ok {
+		if accept(r, !ok, nil) {
 			c.ServiceName, c.ServiceTags = s.Service, s.Tags
 		}
 	}
@@ -198,9 +175,7 @@ func (l *loader) loadCoordinate(r *wire.Reader) {
 	c := decodeCoordinate(r)
 	node := foldName(c.Node)
 	n, ok := l.txn.nodes.Get(node)
-	_, duplicate := l.txn.coordinates.Get(node)
-	l.checkRow(r, !ok || n.Node != c.Node || duplicate, nil)
-	if r.Err() == nil {
+	if accept(r, !ok || n.Node != c.Node || l.txn.coordinates.Has(node), nil) {
 		l.txn.putCoordinate(node, &c)
 	}
 }
@@ -208,28 +183,26 @@ func (l *loader) loadCoordinate(r *wire.Reader) {
 func (l *loader) loadQuery(r *wire.Reader) {
 	q := decodeQuery(r)
 	q.CreateIndex, q.ModifyIndex = r.Uvarint(), r.Uvarint()
-	_, duplicate := l.txn.queries.Get(foldName(q.ID))
-	l.checkRow(r, duplicate, l.txn.checkQuery(&q))
-	if r.Err() == nil {
+	if accept(r, l.txn.queries.Has(foldName(q.ID)), l.txn.checkQuery(&q)) {
 		l.txn.putQuery(&q)
 	}
 }
 
 func (l *loader) loadMark(r *wire.Reader, marks *radix.Txn[uint64]) {
 	k, mark := r.String(maxMarkKeyLen), r.Uvarint()
-	l.checkRow(r, k == "", nil)
-	if r.Err() == nil {
+	if accept(r, k == "", nil) {
 		marks.Insert(k, mark)
 	}
 }
 
-// checkRow fails r if the row is inconsistent (a duplicate or an orphan) or if
-// validationErr is not nil.
-func (l *loader) checkRow(r *wire.Reader, inconsistent bool, validationErr error) {
+// accept reports whether the row that was read from r can be stored. It fails r if the
+// row is inconsistent (a duplicate or an orphan) or if validationErr is not nil.
+func accept(r *wire.Reader, inconsistent bool, validationErr error) bool {
 	if inconsistent {
 		r.Fail(fmt.Errorf("%w: duplicate or orphaned row", wire.ErrValue))
 	}
 	if validationErr != nil {
 		r.Fail(validationErr)
 	}
+	return r.Err() == nil
 }

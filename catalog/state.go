@@ -22,7 +22,6 @@ import (
 type State struct {
 	tables
 	views
-	queryTables
 	marks marks
 
 	hash atomic.Uint64 // cached result of Hash; 0 if not yet computed
@@ -35,6 +34,7 @@ type tables struct {
 	checks   radix.Tree[*Check]   // node, check ID
 
 	coordinates radix.Tree[*Coordinate] // node
+	queries     radix.Tree[*Query]      // folded ID
 }
 
 // views holds secondary indexes for reads that would be slow on the tables. They are
@@ -51,33 +51,38 @@ type views struct {
 	tags            radix.Tree[int]      // service name, tag -> number of instances; see tagKey
 	statuses        radix.Tree[*Check]   // status, node, check ID
 	checksByService radix.Tree[*Check]   // node, service ID ("" for the node's own checks), check ID
+
+	names            radix.Tree[string]    // folded query name -> folded ID
+	templates        radix.Tree[*template] // folded query name; templates only
+	queriesBySession radix.Tree[string]    // session, folded query ID -> folded ID
 }
 
 // New returns an empty catalog.
 func New() *State {
 	return &State{
 		tables: tables{
-			nodes:    radix.New[*Node](),
-			services: radix.New[*Service](),
-			checks:   radix.New[*Check](),
-
+			nodes:       radix.New[*Node](),
+			services:    radix.New[*Service](),
+			checks:      radix.New[*Check](),
 			coordinates: radix.New[*Coordinate](),
+			queries:     radix.New[*Query](),
 		},
 		views: views{
-			ids:             radix.New[string](),
-			addresses:       radix.New[string](),
-			reverseServices: radix.New[string](),
-			reverseNodes:    radix.New[string](),
-			nodeMeta:        radix.New[string](),
-			instances:       instanceTrees{radix.New[*Instance](), radix.New[*Instance](), radix.New[*Instance]()},
-			traits:          radix.New[struct{}](),
-			counts:          radix.New[int](),
-			tags:            radix.New[int](),
-			statuses:        radix.New[*Check](),
-			checksByService: radix.New[*Check](),
+			ids:              radix.New[string](),
+			addresses:        radix.New[string](),
+			reverseServices:  radix.New[string](),
+			reverseNodes:     radix.New[string](),
+			nodeMeta:         radix.New[string](),
+			instances:        instanceTrees{radix.New[*Instance](), radix.New[*Instance](), radix.New[*Instance]()},
+			traits:           radix.New[struct{}](),
+			counts:           radix.New[int](),
+			tags:             radix.New[int](),
+			statuses:         radix.New[*Check](),
+			checksByService:  radix.New[*Check](),
+			names:            radix.New[string](),
+			templates:        radix.New[*template](),
+			queriesBySession: radix.New[string](),
 		},
-		queryTables: newQueryTables(),
-
 		marks: marks{live: radix.New[uint64](), tombs: radix.New[uint64]()},
 	}
 }
@@ -118,16 +123,11 @@ func (s *State) NodeByIDPrefix(prefix string, w *radix.Waiter) (*Node, uint64) {
 		return nil, 0
 	}
 	index := s.marks.indexUnder(topicNodeID, foldName(prefix), w)
-	var found []string
-	for _, node := range s.ids.All(foldName(prefix), nil) {
-		if found = append(found, node); len(found) > 1 {
-			return nil, index
-		}
-	}
-	if len(found) == 0 {
+	if s.ids.Count(foldName(prefix)) != 1 {
 		return nil, index
 	}
-	n, _ := s.nodes.Get(found[0], nil)
+	_, node := s.ids.At(foldName(prefix), 0)
+	n, _ := s.nodes.Get(node, nil)
 	return n, index
 }
 
@@ -136,36 +136,21 @@ func (s *State) NodeByIDPrefix(prefix string, w *radix.Waiter) (*Node, uint64) {
 func (s *State) NodesByAddress(addr netip.Addr, w *radix.Waiter) ([]*Node, uint64) {
 	address := canonicalIP(addr.String())
 	index := s.marks.index(topicAddress, address, w)
-	var nodes []*Node
-	for _, node := range s.addresses.All(radix.KeyPrefix(address), nil) {
-		n, _ := s.nodes.Get(node, nil)
-		nodes = append(nodes, n)
-	}
-	return nodes, index
+	return s.nodesAt(s.addresses, address), index
 }
 
 // NodesByLANAddress is like NodesByAddress, but also matches the tagged addresses
 // lan_ipv4 and lan_ipv6. It serves reverse DNS lookups and does not support blocking
 // queries.
 func (s *State) NodesByLANAddress(addr netip.Addr) []*Node {
-	var nodes []*Node
-	for _, node := range s.reverseNodes.All(radix.KeyPrefix(canonicalIP(addr.String())), nil) {
-		n, _ := s.nodes.Get(node, nil)
-		nodes = append(nodes, n)
-	}
-	return nodes
+	return s.nodesAt(s.reverseNodes, canonicalIP(addr.String()))
 }
 
 // ServicesByAddress returns the sorted names of the services that have an instance with
 // addr as its own address, lan_ipv4 or lan_ipv6. It serves reverse DNS lookups and does
 // not support blocking queries.
 func (s *State) ServicesByAddress(addr netip.Addr) []string {
-	var names []string
-	for _, name := range s.reverseServices.All(radix.KeyPrefix(canonicalIP(addr.String())), nil) {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return s.servicesAt(canonicalIP(addr.String()))
 }
 
 // InstancesByAddress yields the instances whose services ServicesByAddress returns.
@@ -183,16 +168,24 @@ func (s *State) InstancesByAddress(addr netip.Addr) iter.Seq[Instance] {
 // ByWANAddress returns the nodes and the sorted service names that have addr as their
 // wan, wan_ipv4 or wan_ipv6 address but not as a LAN address.
 func (s *State) ByWANAddress(addr netip.Addr) (nodes []*Node, services []string) {
-	prefix := radix.KeyPrefix(wanPrefix + canonicalIP(addr.String()))
-	for _, node := range s.reverseNodes.All(prefix, nil) {
+	address := wanPrefix + canonicalIP(addr.String())
+	return s.nodesAt(s.reverseNodes, address), s.servicesAt(address)
+}
+
+// nodesAt returns the nodes that a view lists under an address.
+func (s *State) nodesAt(view radix.Tree[string], address string) (nodes []*Node) {
+	for _, node := range view.All(radix.KeyPrefix(address), nil) {
 		n, _ := s.nodes.Get(node, nil)
 		nodes = append(nodes, n)
 	}
-	for _, name := range s.reverseServices.All(prefix, nil) {
-		services = append(services, name)
-	}
-	slices.Sort(services)
-	return nodes, slices.Compact(services)
+	return nodes
+}
+
+// servicesAt returns the sorted names that reverseServices lists under an address.
+func (s *State) servicesAt(address string) []string {
+	names := values(s.reverseServices, radix.KeyPrefix(address))
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // NodeServices returns a node and its services, sorted by ID. If there is no

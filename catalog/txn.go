@@ -13,7 +13,6 @@ import (
 type Txn struct {
 	tablesTxn
 	viewsTxn
-	queryTxn
 	marks marksTxn
 
 	index uint64 // log index of the current command
@@ -60,25 +59,28 @@ func (t *Txn) TakeLosses() []Loss {
 }
 
 type tablesTxn struct {
-	nodes    radix.Txn[*Node]
-	services radix.Txn[*Service]
-	checks   radix.Txn[*Check]
-
+	nodes       radix.Txn[*Node]
+	services    radix.Txn[*Service]
+	checks      radix.Txn[*Check]
 	coordinates radix.Txn[*Coordinate]
+	queries     radix.Txn[*Query]
 }
 
 type viewsTxn struct {
-	ids             radix.Txn[string]
-	addresses       radix.Txn[string]
-	reverseServices radix.Txn[string]
-	reverseNodes    radix.Txn[string]
-	nodeMeta        radix.Txn[string]
-	instances       [healthTrees]radix.Txn[*Instance]
-	traits          radix.Txn[struct{}]
-	counts          radix.Txn[int]
-	tags            radix.Txn[int]
-	statuses        radix.Txn[*Check]
-	checksByService radix.Txn[*Check]
+	ids              radix.Txn[string]
+	addresses        radix.Txn[string]
+	reverseServices  radix.Txn[string]
+	reverseNodes     radix.Txn[string]
+	nodeMeta         radix.Txn[string]
+	instances        [healthTrees]radix.Txn[*Instance]
+	traits           radix.Txn[struct{}]
+	counts           radix.Txn[int]
+	tags             radix.Txn[int]
+	statuses         radix.Txn[*Check]
+	checksByService  radix.Txn[*Check]
+	names            radix.Txn[string]
+	templates        radix.Txn[*template]
+	queriesBySession radix.Txn[string]
 }
 
 // Txn starts a transaction on s. If two transactions start from the same State,
@@ -86,23 +88,25 @@ type viewsTxn struct {
 func (s *State) Txn() *Txn {
 	return &Txn{
 		tablesTxn: tablesTxn{
-			nodes: s.nodes.Txn(), services: s.services.Txn(), checks: s.checks.Txn(), coordinates: s.coordinates.Txn(),
+			nodes: s.nodes.Txn(), services: s.services.Txn(), checks: s.checks.Txn(),
+			coordinates: s.coordinates.Txn(), queries: s.queries.Txn(),
 		},
 		viewsTxn: viewsTxn{
-			ids:             s.ids.Txn(),
-			addresses:       s.addresses.Txn(),
-			reverseServices: s.reverseServices.Txn(),
-			reverseNodes:    s.reverseNodes.Txn(),
-			nodeMeta:        s.nodeMeta.Txn(),
-			instances:       [...]radix.Txn[*Instance]{s.instances[passingTree].Txn(), s.instances[warningTree].Txn(), s.instances[criticalTree].Txn()},
-			traits:          s.traits.Txn(),
-			counts:          s.counts.Txn(),
-			tags:            s.tags.Txn(),
-			statuses:        s.statuses.Txn(),
-			checksByService: s.checksByService.Txn(),
+			ids:              s.ids.Txn(),
+			addresses:        s.addresses.Txn(),
+			reverseServices:  s.reverseServices.Txn(),
+			reverseNodes:     s.reverseNodes.Txn(),
+			nodeMeta:         s.nodeMeta.Txn(),
+			instances:        [...]radix.Txn[*Instance]{s.instances[passingTree].Txn(), s.instances[warningTree].Txn(), s.instances[criticalTree].Txn()},
+			traits:           s.traits.Txn(),
+			counts:           s.counts.Txn(),
+			tags:             s.tags.Txn(),
+			statuses:         s.statuses.Txn(),
+			checksByService:  s.checksByService.Txn(),
+			names:            s.names.Txn(),
+			templates:        s.templates.Txn(),
+			queriesBySession: s.queriesBySession.Txn(),
 		},
-		queryTxn: s.queryTables.txn(),
-
 		marks: marksTxn{live: s.marks.live.Txn(), tombs: s.marks.tombs.Txn(), floor: s.marks.floor},
 	}
 }
@@ -111,23 +115,25 @@ func (s *State) Txn() *Txn {
 func (t *Txn) Commit() *State {
 	return &State{
 		tables: tables{
-			nodes: t.nodes.Commit(), services: t.services.Commit(), checks: t.checks.Commit(), coordinates: t.coordinates.Commit(),
+			nodes: t.nodes.Commit(), services: t.services.Commit(), checks: t.checks.Commit(),
+			coordinates: t.coordinates.Commit(), queries: t.queries.Commit(),
 		},
 		views: views{
-			ids:             t.ids.Commit(),
-			addresses:       t.addresses.Commit(),
-			reverseServices: t.reverseServices.Commit(),
-			reverseNodes:    t.reverseNodes.Commit(),
-			nodeMeta:        t.nodeMeta.Commit(),
-			instances:       instanceTrees{t.instances[passingTree].Commit(), t.instances[warningTree].Commit(), t.instances[criticalTree].Commit()},
-			traits:          t.traits.Commit(),
-			counts:          t.counts.Commit(),
-			tags:            t.tags.Commit(),
-			statuses:        t.statuses.Commit(),
-			checksByService: t.checksByService.Commit(),
+			ids:              t.ids.Commit(),
+			addresses:        t.addresses.Commit(),
+			reverseServices:  t.reverseServices.Commit(),
+			reverseNodes:     t.reverseNodes.Commit(),
+			nodeMeta:         t.nodeMeta.Commit(),
+			instances:        instanceTrees{t.instances[passingTree].Commit(), t.instances[warningTree].Commit(), t.instances[criticalTree].Commit()},
+			traits:           t.traits.Commit(),
+			counts:           t.counts.Commit(),
+			tags:             t.tags.Commit(),
+			statuses:         t.statuses.Commit(),
+			checksByService:  t.checksByService.Commit(),
+			names:            t.names.Commit(),
+			templates:        t.templates.Commit(),
+			queriesBySession: t.queriesBySession.Commit(),
 		},
-		queryTables: t.queryTxn.commit(),
-
 		marks: marks{live: t.marks.live.Commit(), tombs: t.marks.tombs.Commit(), floor: t.marks.floor},
 	}
 }

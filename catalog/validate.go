@@ -23,14 +23,12 @@ func (r Registration) Normalize() Registration {
 		r.Service = &s
 	}
 	r.Checks = slices.Clone(r.Checks)
+	last := map[string]int{} // check ID -> position of its last occurrence; never iterated
 	for i := range r.Checks {
 		c := &r.Checks[i]
 		c.CheckID = cmp.Or(c.CheckID, c.Name)
 		c.Node = cmp.Or(c.Node, r.Node.Node)
 		c.Status = cmp.Or(c.Status, Critical)
-	}
-	last := map[string]int{} // check ID -> position of its last occurrence; never iterated
-	for i, c := range r.Checks {
 		last[c.CheckID] = i
 	}
 	// DeleteFunc visits the checks in order, so i tracks the position of c.
