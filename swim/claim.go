@@ -132,20 +132,12 @@ func decodeNode(r *wire.Reader) claim {
 }
 
 func decodeIncarnation(r *wire.Reader) Incarnation {
-	i := r.Uvarint()
-	if i > maxIncarnation {
-		r.Fail(fmt.Errorf("%w: incarnation %d", wire.ErrValue, i))
-	}
-	return Incarnation(i)
+	return Incarnation(decodeNumber(r, "incarnation", maxIncarnation))
 }
 
 // decodeRecords reads the body of a members section.
 func decodeRecords(r *wire.Reader) []record {
-	n := r.Count(minRecordSize)
-	if n > MaxMembers {
-		r.Fail(fmt.Errorf("%w: %d members, limit is %d", wire.ErrTooLong, n, MaxMembers))
-		return nil
-	}
+	n := r.CountUpTo(minRecordSize, MaxMembers, "members")
 	records := make([]record, 0, n)
 	for range n {
 		state, age := State(r.Byte()), r.Uvarint()

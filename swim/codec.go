@@ -123,8 +123,7 @@ func decodeSections(dst []section, r *wire.Reader) (sections []section, unknown 
 		case kindSuspect, kindDead, kindLeft, kindPruned:
 			s.claim = decodeAccusation(kind, body)
 		case kindEvent:
-			e := decodeEvent(body)
-			s.event = &e
+			s.event = new(decodeEvent(body))
 		case kindClock:
 			s.clock = decodeLamport(body)
 		case kindJoin, kindRejection:
@@ -174,12 +173,7 @@ func appendPingReq(dst []byte, seq sequence, m *member, wantNack bool) []byte {
 }
 
 func decodeProbe(kind sectionKind, r *wire.Reader) probeBody {
-	var b probeBody
-	seq := r.Uvarint()
-	if seq > 1<<32-1 {
-		r.Fail(fmt.Errorf("%w: sequence number %d", wire.ErrValue, seq))
-	}
-	b.seq = sequence(seq)
+	b := probeBody{seq: sequence(decodeNumber(r, "sequence number", 1<<32-1))}
 	if kind == kindPing || kind == kindPingReq {
 		b.target = decodeName(r)
 	}
@@ -222,6 +216,15 @@ func decodeAddr(r *wire.Reader) netip.AddrPort {
 		r.Fail(fmt.Errorf("%w: unreachable address", wire.ErrValue))
 	}
 	return netip.AddrPortFrom(ip, binary.BigEndian.Uint16(port))
+}
+
+// decodeNumber reads a number of at most limit. what names it in the error.
+func decodeNumber(r *wire.Reader, what string, limit uint64) uint64 {
+	n := r.Uvarint()
+	if n > limit {
+		r.Fail(fmt.Errorf("%w: %s %d", wire.ErrValue, what, n))
+	}
+	return n
 }
 
 // decodeName reads a member's name, which is never empty.

@@ -225,9 +225,5 @@ func decodeEvent(r *wire.Reader) UserEvent {
 }
 
 func decodeLamport(r *wire.Reader) LamportTime {
-	t := r.Uvarint()
-	if t > maxLamport {
-		r.Fail(fmt.Errorf("%w: Lamport time %d", wire.ErrValue, t))
-	}
-	return LamportTime(t)
+	return LamportTime(decodeNumber(r, "Lamport time", maxLamport))
 }

@@ -55,12 +55,7 @@ func (p *Pool) startExchange(x exchange, to netip.AddrPort, body []byte) bool {
 // frame wraps encoded sections in a complete message.
 func (p *Pool) frame(body []byte) []byte {
 	b := make([]byte, 0, fixedHeaderSize+1+len(p.cfg.Label)+len(body))
-	return p.countBytesOut(setChecksum(append(appendHeader(b, p.cfg.Label), body...)))
-}
-
-// countBytesOut adds an outgoing stream message to the traffic statistics and returns
-// it.
-func (p *Pool) countBytesOut(b []byte) []byte {
+	b = setChecksum(append(appendHeader(b, p.cfg.Label), body...))
 	p.stats.Traffic.BytesOut += uint64(len(b))
 	return b
 }

@@ -21,19 +21,12 @@ const (
 	Pruned // like Left, but hidden from member lists by an operator
 )
 
+var stateNames = [...]string{Alive: "alive", Suspect: "suspect", Dead: "dead", Left: "left", Pruned: "pruned"}
+
 // String returns the state in lower case.
 func (s State) String() string {
-	switch s {
-	case Alive:
-		return "alive"
-	case Suspect:
-		return "suspect"
-	case Dead:
-		return "dead"
-	case Left:
-		return "left"
-	case Pruned:
-		return "pruned"
+	if int(s) < len(stateNames) {
+		return stateNames[s]
 	}
 	return fmt.Sprintf("state %d", uint8(s))
 }
@@ -97,23 +90,15 @@ const (
 	Conflict                  // Member claimed the name of another live member and was rejected
 )
 
+var eventKindNames = [...]string{
+	Joined: "joined", Failed: "failed", Departed: "departed", Updated: "updated",
+	Reaped: "reaped", Returned: "returned", Conflict: "conflict",
+}
+
 // String returns the kind in lower case.
 func (k EventKind) String() string {
-	switch k {
-	case Joined:
-		return "joined"
-	case Failed:
-		return "failed"
-	case Departed:
-		return "departed"
-	case Updated:
-		return "updated"
-	case Reaped:
-		return "reaped"
-	case Returned:
-		return "returned"
-	case Conflict:
-		return "conflict"
+	if int(k) < len(eventKindNames) {
+		return eventKindNames[k]
 	}
 	return fmt.Sprintf("event %d", uint8(k))
 }

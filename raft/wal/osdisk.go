@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 )
 
@@ -95,7 +94,7 @@ func (d *Directory) Remove(name string) error { return d.root.Remove(name) }
 
 // List returns the names of all files, sorted.
 func (d *Directory) List() ([]string, error) {
-	entries, err := fs.ReadDir(d.root.FS(), ".")
+	entries, err := fs.ReadDir(d.root.FS(), ".") // sorted by name
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +104,6 @@ func (d *Directory) List() ([]string, error) {
 			names = append(names, e.Name())
 		}
 	}
-	slices.Sort(names)
 	return names, nil
 }
 

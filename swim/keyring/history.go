@@ -124,11 +124,7 @@ func DecodeHistory(b []byte) (h History, err error) {
 		r.Fail(fmt.Errorf("%w: version %d", wire.ErrValue, v))
 	}
 	// The shortest record is a length byte, a digest and a one-byte count.
-	n := r.Count(2 + len(digest{}))
-	if n > maxRecords {
-		r.Fail(fmt.Errorf("%w: %d records, limit is %d", wire.ErrTooLong, n, maxRecords))
-	}
-	for i := 0; i < n && r.Err() == nil; i++ {
+	for range r.CountUpTo(2+len(digest{}), maxRecords, "records") {
 		var rec record
 		if got := copy(rec.digest[:], r.Bytes(len(rec.digest))); got != len(rec.digest) {
 			r.Fail(fmt.Errorf("%w: %d-byte digest", wire.ErrValue, got))

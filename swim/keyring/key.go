@@ -1,8 +1,6 @@
 package keyring
 
 import (
-	"crypto/aes"
-	"crypto/cipher"
 	"encoding/base64"
 	"fmt"
 )
@@ -50,6 +48,3 @@ func (k Key) String() string {
 
 // MarshalText hides the key from JSON and log handlers.
 func (k Key) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
-
-// cipher returns the block cipher of the key. Every Key has a valid length.
-func (k Key) cipher() (cipher.Block, error) { return aes.NewCipher([]byte(k.secret)) }

@@ -16,17 +16,12 @@ const (
 	Remove            // remove a key, but never the primary
 )
 
+var opNames = [...]string{List: "list", Install: "install", Use: "use", Remove: "remove"}
+
 // String returns the operation's name as shown to operators.
 func (o Op) String() string {
-	switch o {
-	case List:
-		return "list"
-	case Install:
-		return "install"
-	case Use:
-		return "use"
-	case Remove:
-		return "remove"
+	if int(o) < len(opNames) {
+		return opNames[o]
 	}
 	return fmt.Sprintf("operation %d", uint8(o))
 }
@@ -89,11 +84,7 @@ func DecodeReply(b []byte) (Reply, error) {
 	r := wire.NewReader(b)
 	reply := Reply{Err: r.String(maxErrLen)}
 	// The shortest key is a length byte and 16 bytes.
-	n := r.Count(1 + 16)
-	if n > MaxKeys {
-		r.Fail(fmt.Errorf("%w: %d keys, limit is %d", wire.ErrTooLong, n, MaxKeys))
-	}
-	for i := 0; i < n && r.Err() == nil; i++ {
+	for range r.CountUpTo(1+16, MaxKeys, "keys") {
 		reply.Keys = append(reply.Keys, decodeKey(r, r.Bytes(maxSecretLen)))
 	}
 	if err := r.Close(); err != nil {

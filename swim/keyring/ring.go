@@ -1,6 +1,7 @@
 package keyring
 
 import (
+	"crypto/aes"
 	"crypto/cipher"
 	"errors"
 	"fmt"
@@ -88,7 +89,7 @@ func (r *Ring) install(k Key) (*Ring, error) {
 	if len(r.keys) >= MaxKeys {
 		return r, ErrFull
 	}
-	block, err := k.cipher()
+	block, err := aes.NewCipher([]byte(k.secret))
 	if err != nil {
 		return r, err
 	}
