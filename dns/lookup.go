@@ -248,7 +248,11 @@ func (l *lookup) partialReverseRecords() []record {
 // services. It omits services whose names are not valid host names.
 func ptrTargets(h Holders, dc, zone string, ip netip.Addr) (names []string) {
 	for _, n := range h.Nodes {
-		names = append(names, nodeFQDN(n.Node, dc, zone, ip))
+		fqdn, ok := hostFQDN(n.Node, "node", dc, zone)
+		if !ok { // for example, the name has a space, a 70-letter label or consecutive dots
+			fqdn = addrFQDN(ip, dc, zone)
+		}
+		names = append(names, fqdn)
 	}
 	if len(names) > 0 {
 		return names

@@ -234,16 +234,6 @@ func isDomainName(name string) bool {
 	return ok && len(name) < 255 && dns.IsFqdn(name) && name != "."
 }
 
-// nodeFQDN returns a DNS name for the node. If the node's name is not a valid host name
-// (for example, because it contains a space, a 70-letter label or consecutive dots), it
-// returns the addrFQDN of ip instead.
-func nodeFQDN(name, dc, zone string, ip netip.Addr) string {
-	if fqdn, ok := hostFQDN(name, "node", dc, zone); ok {
-		return fqdn
-	}
-	return addrFQDN(ip, dc, zone)
-}
-
 // hostFQDN returns the DNS name of a "node" or a "service", if the name is a
 // valid host name.
 func hostFQDN(name, keyword, dc, zone string) (string, bool) {

@@ -89,10 +89,7 @@ func metaRRs(owner string, n *catalog.Node, ttl uint32) []dns.RR {
 func quoteAttribute(name string) string {
 	name = quoteReserved.Replace(name)
 	inner := strings.Trim(name, " \t")
-	lead, trail, _ := strings.Cut(name, inner)
-	if inner == "" {
-		return quoteBlanks.Replace(name)
-	}
+	lead, trail, _ := strings.Cut(name, inner) // if name is all blanks, it is the trail
 	return quoteBlanks.Replace(lead) + inner + quoteBlanks.Replace(trail)
 }
 

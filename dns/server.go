@@ -50,7 +50,8 @@ type Server struct {
 	limits  Limits
 	log     *slog.Logger
 
-	rngs    rngSource
+	rngMu   sync.Mutex
+	rng     *rand.Rand              // seeds those of the workers; guarded by rngMu
 	timeout atomic.Pointer[timeout] // the most recent one
 
 	queries, conns atomic.Int64 // in progress; see admit
@@ -71,16 +72,11 @@ type Server struct {
 	stopped     context.Context // canceled by stop: abort queries in progress
 }
 
-// An rngSource gives each goroutine that serves queries its own random number generator.
-type rngSource struct {
-	mu  sync.Mutex
-	rng *rand.Rand // guarded by mu
-}
-
-func (s *rngSource) next() *rand.Rand {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return rand.New(rand.NewPCG(s.rng.Uint64(), s.rng.Uint64()))
+// newWorker returns a worker with its own random number generator.
+func (s *Server) newWorker(transport Transport) *worker {
+	s.rngMu.Lock()
+	defer s.rngMu.Unlock()
+	return &worker{server: s, transport: transport, rng: rand.New(rand.NewPCG(s.rng.Uint64(), s.rng.Uint64()))}
 }
 
 // admit increments count unless that would exceed the limit. Each query that waits for
@@ -98,7 +94,7 @@ func (s *Server) admit(count *atomic.Int64, limit int) bool {
 // network unless cfg has its own Exchange. The server takes ownership of rng. NewServer
 // returns an error if cfg is invalid.
 func NewServer(cfg Config, src Source, limits Limits, rng *rand.Rand, log *slog.Logger) (*Server, error) {
-	s := &Server{source: src, limits: limits, log: log, rngs: rngSource{rng: rng}}
+	s := &Server{source: src, limits: limits, log: log, rng: rng}
 	if err := s.Configure(cfg); err != nil {
 		return nil, err
 	}
@@ -180,18 +176,11 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	defer s.stop()
 	s.drain()
 	err := errors.Join(s.tcp.Close(), s.udp.ShutdownContext(ctx))
-	done := make(chan struct{})
-	go func() {
-		s.serving.Wait()
-		close(done)
-	}()
-	select {
-	case <-done:
+	cancelAbort := context.AfterFunc(ctx, s.stop)
+	s.serving.Wait()
+	if cancelAbort() { // the queries finished in time
 		return err
-	case <-ctx.Done():
 	}
-	s.stop()
-	<-done
 	return errors.Join(err, ctx.Err())
 }
 

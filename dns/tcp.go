@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"praetor/internal/lib/slowlock"
 )
 
 // Timeouts for TCP connections.
@@ -27,9 +29,7 @@ func (s *Server) serveTCP(l net.Listener) {
 			return
 		case err != nil: // usually too many open files, which takes time to clear
 			s.log.Warn("DNS: cannot accept a connection", "error", err)
-			select {
-			case <-time.After(acceptBackoff):
-			case <-s.draining.Done():
+			if !slowlock.Sleep(s.draining, acceptBackoff) {
 				return
 			}
 		case !s.admit(&s.conns, s.limits.Connections):
@@ -55,7 +55,8 @@ func (s *Server) serveConn(conn net.Conn) {
 	var pending sync.WaitGroup
 	defer pending.Wait() // finish pending replies even if the client stops sending
 	dnsConn, from := &dns.Conn{Conn: conn}, addrOf(conn.RemoteAddr())
-	w := &worker{server: s, transport: TCP, rng: s.rngs.next(), turn: make(chan struct{}, 1)}
+	w := s.newWorker(TCP)
+	w.turn = make(chan struct{}, 1)
 	for timeout := firstQueryTimeout; ; timeout = idleTimeout {
 		conn.SetReadDeadline(time.Now().Add(timeout))
 		if s.draining.Err() != nil {

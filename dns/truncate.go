@@ -40,29 +40,19 @@ type replyLimits struct {
 	truncate  bool // whether to set the TC bit when records are omitted
 }
 
-// maxReplySize returns the maximum size of a reply to q, in bytes. Over UDP, the client
-// chooses the size.
-func maxReplySize(q *dns.Msg, transport Transport) int {
-	if transport == TCP {
-		return dns.MaxMsgSize
-	}
-	if opt := q.IsEdns0(); opt != nil {
-		return min(max(int(opt.UDPSize()), dns.MinMsgSize), maxUDPPayload)
-	}
-	return dns.MinMsgSize
-}
-
 // limitsFor returns the limits for a reply to q.
 func (h *Handler) limitsFor(q *dns.Msg, transport Transport) replyLimits {
-	size := maxReplySize(q, transport)
+	size, opt := dns.MinMsgSize, q.IsEdns0()
+	if transport == TCP {
+		size = dns.MaxMsgSize
+	} else if opt != nil { // over UDP, the client chooses the size
+		size = min(max(int(opt.UDPSize()), dns.MinMsgSize), maxUDPPayload)
+	}
 	maxRecords := size / minRecordSize
 	limits := replyLimits{size: size, answers: maxRecords, instances: maxRecords}
-	if transport == TCP {
-		// TC means "retry over TCP" (RFC 2181, section 9). Over TCP, it would only make
-		// the client discard the best answer available.
-		return limits
-	}
-	limits.truncate = h.cfg.UDP.Truncate || h.cfg.UDP.OfferTCP && q.IsEdns0() != nil
+	// TC means "retry over TCP" (RFC 2181, section 9). Over TCP, it would only make the
+	// client discard the best answer available.
+	limits.truncate = transport != TCP && (h.cfg.UDP.Truncate || h.cfg.UDP.OfferTCP && opt != nil)
 	// The client has no EDNS0, or advertises no more than the 512-byte minimum.
 	if size == dns.MinMsgSize {
 		limits.instances = min(maxRecords, h.cfg.UDP.AnswerLimit)

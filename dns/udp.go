@@ -79,7 +79,7 @@ func (r *udpReader) serve(conn net.PacketConn) error {
 // runWorker serves d, and then further datagrams unless enough other workers are idle.
 func (r *udpReader) runWorker(conn net.PacketConn, d datagram) {
 	buf := make([]byte, dns.MinMsgSize) // larger replies get their own
-	w := &worker{server: r.s, transport: UDP, rng: r.s.rngs.next()}
+	w := r.s.newWorker(UDP)
 	for ok := true; ok; {
 		if reply := w.respond(d.data, addrOf(d.from), buf); reply != nil {
 			if err := d.send(conn, reply); err != nil && !errors.Is(err, net.ErrClosed) {
