@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"praetor/internal/lib/slowlock"
@@ -40,8 +40,7 @@ type Lease struct {
 	done   chan struct{} // closed when the lease is no longer renewed
 	expiry *time.Timer   // cancels ctx at the deadline
 
-	mu              sync.Mutex
-	lastRenewalSent time.Time // when the last successful renewal was sent
+	lastRenewalSent atomic.Pointer[time.Time] // when the last successful renewal was sent
 }
 
 // LostError explains why a lease or lock was lost before its holder released it. It is
@@ -89,7 +88,7 @@ func (s Session) Keep(ctx context.Context, spec NewSession) (*Lease, error) {
 	if l.window < minWindow {
 		return nil, fmt.Errorf("keep a session: a TTL of %v and a LockDelay of %v leave no time to renew it: use at least %v, or NoLockDelay", l.ttl, spec.LockDelay, minWindow)
 	}
-	l.lastRenewalSent = time.Now()
+	l.lastRenewalSent.Store(new(time.Now()))
 	id, err := s.Create(ctx, spec)
 	if err != nil {
 		return nil, err
@@ -122,7 +121,8 @@ func (l *Lease) renew() {
 		sent := time.Now()
 		switch err := l.renewOnce(); {
 		case err == nil:
-			l.recordRenewal(sent)
+			l.lastRenewalSent.Store(&sent)
+			l.expiry.Reset(time.Until(l.deadline()))
 			next = l.window / renewalsPerWindow
 		case IsNotFound(err):
 			l.cancel(l.invalidatedError())
@@ -141,38 +141,23 @@ func (l *Lease) renewOnce() error {
 	return l.c.Session.Renew(ctx, l.ID)
 }
 
-// recordRenewal records that a renewal sent at the given time succeeded, and extends
-// the deadline.
-func (l *Lease) recordRenewal(sent time.Time) {
-	l.mu.Lock()
-	l.lastRenewalSent = sent
-	l.mu.Unlock()
-	l.expiry.Reset(time.Until(l.deadline()))
-}
-
 // deadline returns the time at which the client gives up on the session.
 func (l *Lease) deadline() time.Time {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.lastRenewalSent.Add(l.window - l.window/3)
+	return l.lastRenewalSent.Load().Add(l.window - l.window/3)
 }
 
 // timeoutError returns the error for a session that was not renewed in time.
 func (l *Lease) timeoutError() *LostError {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return &LostError{"session " + l.ID, "no renewal succeeded in time", l.lastRenewalSent.Add(l.window)}
+	return &LostError{"session " + l.ID, "no renewal succeeded in time", l.lastRenewalSent.Load().Add(l.window)}
 }
 
 // invalidatedError returns the error for a session that no longer exists on the server.
 // The session was invalidated after the last successful renewal, so its lock-delay
 // started no earlier than that.
 func (l *Lease) invalidatedError() *LostError {
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	lost := &LostError{What: "session " + l.ID, Reason: "the session has ended: it was destroyed, or one of its checks has failed"}
 	if l.lockDelay > 0 {
-		lost.Until = l.lastRenewalSent.Add(l.lockDelay)
+		lost.Until = l.lastRenewalSent.Load().Add(l.lockDelay)
 	}
 	return lost
 }

@@ -22,10 +22,14 @@ import (
 // contender may take its slot.
 const semaphoreFlags = 0xe0f69a2baa414de0
 
-// semaphoreState is the value of the .lock key.
+// semaphoreState is the state of a semaphore. Its exported fields are the value of the
+// .lock key.
 type semaphoreState struct {
 	Limit   int
 	Holders map[string]bool // keyed by session ID
+
+	modifyIndex uint64          // of .lock; 0 if it does not exist
+	alive       map[string]bool // the sessions that hold or are waiting for a slot
 }
 
 // Semaphore blocks until it acquires one of n slots under prefix or ctx is done. All
@@ -66,29 +70,20 @@ type semaphore struct {
 
 func (s *semaphore) lockKey() string { return s.prefix + ".lock" }
 
-// read returns the contents of .lock with dead holders removed, its ModifyIndex (0 if
-// it does not exist), and the set of live sessions.
-func (s *semaphore) read(ctx context.Context, o QueryOptions) (state semaphoreState, modifyIndex uint64, alive map[string]bool, meta QueryMeta, err error) {
-	state, alive = semaphoreState{Limit: s.limit, Holders: map[string]bool{}}, map[string]bool{}
+// read returns the semaphore's state, without the holders whose sessions have ended.
+func (s *semaphore) read(ctx context.Context, o QueryOptions) (semaphoreState, QueryMeta, error) {
 	list, meta, err := s.c.KV.List(ctx, s.prefix, o)
-	if err != nil {
-		return state, 0, nil, meta, err
-	}
-	var lock *kv.Entry
-	for i, e := range list {
-		if e.Key == s.lockKey() {
-			lock = &list[i]
-		} else if e.Session != "" && e.Key == s.prefix+e.Session {
+	alive := map[string]bool{}
+	for _, e := range list {
+		if e.Session != "" && e.Key == s.prefix+e.Session {
 			alive[e.Session] = true
 		}
 	}
-	if lock != nil {
-		if state, err = s.decodeState(lock, alive); err != nil {
-			return state, 0, nil, meta, err
-		}
-		modifyIndex = lock.ModifyIndex
+	state := semaphoreState{Limit: s.limit, Holders: map[string]bool{}, alive: alive}
+	if i := slices.IndexFunc(list, func(e kv.Entry) bool { return e.Key == s.lockKey() }); i >= 0 {
+		state, err = s.decodeState(&list[i], alive)
 	}
-	return state, modifyIndex, alive, meta, nil
+	return state, meta, err
 }
 
 // decodeState decodes .lock and removes holders whose sessions have ended. If .lock was
@@ -112,18 +107,18 @@ func (s *semaphore) decodeState(lock *kv.Entry, alive map[string]bool) (state se
 	if len(state.Holders) > 0 && state.Limit != s.limit {
 		return state, conflictError(lock.Key, fmt.Sprintf("belongs to a semaphore with %d slots, not %d", state.Limit, s.limit))
 	}
-	state.Limit = s.limit
+	state.Limit, state.modifyIndex, state.alive = s.limit, lock.ModifyIndex, alive
 	return state, nil
 }
 
-// compareAndSwap writes .lock if its ModifyIndex still equals modifyIndex, and reports
-// whether the write was applied.
-func (s *semaphore) compareAndSwap(ctx context.Context, state semaphoreState, modifyIndex uint64) (bool, error) {
+// compareAndSwap writes .lock unless it has changed since state was read.
+func (s *semaphore) compareAndSwap(ctx context.Context, state semaphoreState) error {
 	value, err := json.Marshal(state)
 	if err != nil {
-		return false, err
+		return err
 	}
-	return s.c.KV.CAS(ctx, kv.Entry{Key: s.lockKey(), Value: value, Flags: semaphoreFlags, ModifyIndex: modifyIndex})
+	_, err = s.c.KV.CAS(ctx, kv.Entry{Key: s.lockKey(), Value: value, Flags: semaphoreFlags, ModifyIndex: state.modifyIndex})
+	return err
 }
 
 // acquire waits for a slot and takes it. It returns the index from which to
@@ -132,21 +127,21 @@ func (s *semaphore) acquire(ctx context.Context, lockOpts LockOptions) (index ui
 	o := QueryOptions{Consistency: Consistent}
 	var retry backoff
 	for {
-		state, modifyIndex, alive, meta, err := s.read(ctx, o)
+		state, meta, err := s.read(ctx, o)
 		o.Index = 0
 		switch {
 		case err != nil:
-		case !alive[s.session]:
+		case !state.alive[s.session]:
 			_, err = s.c.KV.Acquire(ctx, kv.Entry{Key: s.prefix + s.session, Value: lockOpts.Value, Flags: semaphoreFlags, Session: s.session})
 		case state.Holders[s.session]: // held, even if the check-and-set response was lost
-			s.fence = modifyIndex
+			s.fence = state.modifyIndex
 			return meta.Index, nil
 		case len(state.Holders) >= s.limit:
 			lockOpts.reportHolders(slices.Sorted(maps.Keys(state.Holders))...)
 			o.Index = meta.Index // block until something changes
 		default:
 			state.Holders[s.session] = true
-			_, err = s.compareAndSwap(ctx, state, modifyIndex)
+			err = s.compareAndSwap(ctx, state)
 		}
 		switch {
 		case err == nil:
@@ -163,7 +158,7 @@ func (s *semaphore) acquire(ctx context.Context, lockOpts LockOptions) (index ui
 // own key is no longer locked.
 func (s *semaphore) watch(l *Lock, index uint64) {
 	read := func(ctx context.Context, o QueryOptions) (held bool, meta QueryMeta, err error) {
-		state, _, _, meta, err := s.read(ctx, o)
+		state, meta, err := s.read(ctx, o)
 		return state.Holders[s.session], meta, err
 	}
 	for held, err := range Watch(l.ctx, QueryOptions{Index: index, Consistency: Consistent}, read) {
@@ -178,7 +173,7 @@ func (s *semaphore) watch(l *Lock, index uint64) {
 // each check-and-set, and deletes the session's key once .lock no longer lists it.
 func (s *semaphore) release(ctx context.Context) (held bool, err error) {
 	for {
-		state, modifyIndex, _, _, err := s.read(ctx, QueryOptions{Consistency: Consistent})
+		state, _, err := s.read(ctx, QueryOptions{Consistency: Consistent})
 		if err != nil {
 			return false, err
 		}
@@ -187,7 +182,7 @@ func (s *semaphore) release(ctx context.Context) (held bool, err error) {
 			return held, s.c.KV.Delete(ctx, s.prefix+s.session)
 		}
 		delete(state.Holders, s.session)
-		if _, err := s.compareAndSwap(ctx, state, modifyIndex); err != nil {
+		if err := s.compareAndSwap(ctx, state); err != nil {
 			return false, err
 		}
 	}
@@ -195,10 +190,10 @@ func (s *semaphore) release(ctx context.Context) (held bool, err error) {
 
 // remove deletes .lock unless a client holds or is waiting for a slot.
 func (s *semaphore) remove(ctx context.Context) error {
-	state, modifyIndex, alive, _, err := s.read(ctx, QueryOptions{Consistency: Consistent})
-	if err != nil || len(state.Holders)+len(alive) > 0 || modifyIndex == 0 {
+	state, _, err := s.read(ctx, QueryOptions{Consistency: Consistent})
+	if err != nil || len(state.Holders)+len(state.alive) > 0 || state.modifyIndex == 0 {
 		return err
 	}
-	_, err = s.c.KV.DeleteCAS(ctx, s.lockKey(), modifyIndex)
+	_, err = s.c.KV.DeleteCAS(ctx, s.lockKey(), state.modifyIndex)
 	return err
 }
