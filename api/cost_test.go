@@ -89,7 +89,10 @@ func costlyBodies(s slot, sampled func() bool) (bodies []string) {
 			bodies = append(bodies, before+repeat(max(1, min(500_000/len(item), limit)), item)+after)
 		}
 	}
-	for _, value := range slices.Concat(largeValues, valuesAtLimit) {
+	if !testing.Short() { // the most likely fault of a new field is not left to chance
+		bodies = append(bodies, s.fill(largeValues[0]))
+	}
+	for _, value := range slices.Concat(largeValues[1:], valuesAtLimit) {
 		add(s.before, value, s.after, 1)
 	}
 	if i := strings.LastIndex(s.before, `{"`); i >= 0 {
