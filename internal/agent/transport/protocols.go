@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,7 +14,6 @@ import (
 
 	"praetor/internal/agent/transport/mux"
 	"praetor/internal/agent/trust"
-	"praetor/internal/lib/progress"
 )
 
 // protocols holds the two transports that carry requests to the server port. Most
@@ -120,51 +118,21 @@ const (
 	maxFrameSize = 32 << 10        // requests take turns on the connection, one frame each
 )
 
-// A liveConn is an HTTP/2 connection that fails when the server falls silent. net/http
-// would wait for the reply to a PING, but on a slow link that reply queues behind data.
-// Any byte proves as much.
-type liveConn struct {
-	net.Conn
-	opened time.Time
-	sentBy atomic.Int64 // time after opened by which a slow link has carried all that was written
-}
-
-// maxBacklog is how long a slow link takes for the data that can be queued ahead of a PING.
-const maxBacklog = time.Minute
-
-// Read implements net.Conn. It fails after two periods of silence, the second of which
-// follows a PING. It waits longer while the PING may be queued behind an upload.
-func (c *liveConn) Read(p []byte) (n int, err error) {
-	for silent := 0; silent < 2; silent++ {
-		_ = c.SetReadDeadline(time.Now().Add(pingAfter + c.backlog())) // if this fails, so does the read
-		if n, err = c.Conn.Read(p); !errors.Is(err, os.ErrDeadlineExceeded) {
-			break
-		}
-	}
-	return n, err
-}
-
-// Write implements net.Conn.
-func (c *liveConn) Write(p []byte) (int, error) {
-	backlog := min(c.backlog()+time.Duration(len(p))*progress.TimePerByte, maxBacklog)
-	c.sentBy.Store(int64(time.Since(c.opened) + backlog))
-	return c.Conn.Write(p)
-}
-
-// backlog returns how much longer a slow link may need for the data written so far.
-func (c *liveConn) backlog() time.Duration {
-	return max(0, time.Duration(c.sentBy.Load())-time.Since(c.opened))
-}
-
 // newProtocols returns transports for reaching any server. The mux connections are
 // closed when ctx is done.
 func newProtocols(ctx context.Context, d Dialer, c trust.Credentials) *protocols {
 	ctx, cancel := context.WithCancel(ctx)
 	var http2 http.Protocols
 	http2.SetUnencryptedHTTP2(true)
+	var backlogs sync.Map // by server address
+	dial := func(ctx context.Context, protocol byte, addr string) (patientConn, error) {
+		conn, err := d.dial(ctx, protocol, addr)
+		b, _ := backlogs.LoadOrStore(addr, &backlog{created: time.Now()})
+		return patientConn{conn, b.(*backlog)}, err
+	}
 	return &protocols{
 		credentials: c, closeFrames: cancel,
-		frames: mux.NewClient(ctx, d.forProtocol(portMux)),
+		frames: mux.NewClient(ctx, func(ctx context.Context, addr string) (net.Conn, error) { return dial(ctx, portMux, addr) }),
 		http2: &http.Transport{
 			Protocols:          &http2,
 			DisableCompression: true, // only the original client may request it
@@ -173,11 +141,8 @@ func newProtocols(ctx context.Context, d Dialer, c trust.Credentials) *protocols
 				MaxReceiveBufferPerStream: maxUnread, MaxReadFrameSize: maxFrameSize,
 			},
 			DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
-				c, err := d.forProtocol(portHTTP)(ctx, addr)
-				if err != nil {
-					return nil, err
-				}
-				return &liveConn{Conn: c, opened: time.Now()}, nil
+				conn, err := dial(ctx, portHTTP, addr)
+				return liveConn{conn}, err
 			},
 		},
 	}

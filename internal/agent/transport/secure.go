@@ -31,24 +31,22 @@ func (d Dialer) credentials() (c trust.Credentials) {
 	return c
 }
 
-// forProtocol returns a function that connects to a server's port. All its errors
-// are dial errors, because no request has been sent yet.
-func (d Dialer) forProtocol(protocol byte) func(context.Context, string) (net.Conn, error) {
-	return func(ctx context.Context, addr string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-		defer cancel()
-		raw, err := d.Network.DialContext(ctx, "tcp", addr)
-		if err != nil {
-			return nil, err
-		}
-		to, _ := netip.ParseAddrPort(addr) // cannot fail: addr was formatted from an AddrPort
-		c, err := d.Handshake(raw, to, protocol)
-		if err != nil {
-			raw.Close()
-			return nil, dialError(err)
-		}
-		return c, nil
+// dial connects to a server's port. All its errors are dial errors, because no request
+// has been sent yet.
+func (d Dialer) dial(ctx context.Context, protocol byte, addr string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	raw, err := d.Network.DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
 	}
+	to, _ := netip.ParseAddrPort(addr) // cannot fail: addr was formatted from an AddrPort
+	c, err := d.Handshake(raw, to, protocol)
+	if err != nil {
+		raw.Close()
+		return nil, dialError(err)
+	}
+	return c, nil
 }
 
 // A Gate decides who may use the server port. [trust.Policy] implements it.

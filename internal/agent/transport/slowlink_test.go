@@ -149,6 +149,16 @@ func TestLargeTransfersDoNotDelaySmallOnes(t *testing.T) {
 	})
 }
 
+// A router's queue, once a large transfer has filled it, delays the other connection too.
+func TestQueueingDelayAfterLargeTransferBreaksNoConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newLinkedServer(t, false, serveSizes)
+		s.transfer(t, "GET", "/v1/kv/large", 0, 700_000)
+		s.net.AddRule(memnet.Rule{To: nearAddr, Delay: 20 * time.Second})
+		s.transfer(t, "PUT", "/v1/kv/small", 1, 4)
+	})
+}
+
 func TestLargeReadIsComputedTwiceOnlyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var protocols []int

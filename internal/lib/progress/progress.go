@@ -17,9 +17,9 @@ import (
 // Timeout is the usual time that a peer may take for one piece.
 const Timeout = 30 * time.Second
 
-// TimePerByte is how long a slow link (160 kbit/s) takes for a byte. Data that has been
+// TimePerByte is how long a slow link (80 kbit/s) takes for a byte. Data that has been
 // written may still be in a buffer, so a reply to it may take this much longer.
-const TimePerByte = 50 * time.Microsecond
+const TimePerByte = 100 * time.Microsecond
 
 // The sizes of a piece. With Timeout, a peer must send 550 bytes or accept 2.2 kB per
 // second. Smaller writes would make large transfers slower on fast links.
