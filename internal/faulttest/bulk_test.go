@@ -25,6 +25,7 @@ const (
 func (in *incident) storeBulkData() (value string) {
 	b := make([]byte, bulkValueSize)
 	rand.NewChaCha8(in.random.Seed()).Read(b)
+	b[0], b[len(b)-1] = '<', '>' // wantBody trims white space
 	leader := in.viaAgent(in.leader)
 	leader.put("kv/"+bulkKeys+"0", string(b))
 	leader.put("kv/"+bulkKeys+"1", string(b))

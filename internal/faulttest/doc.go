@@ -28,7 +28,7 @@
 // which are verified again after restarts and at the end of the run.
 //
 // Visitors are workloads that use connections in unusual ways: they open the web UI's
-// stream and leave at a random moment.
+// stream and leave at a random moment, or close their sending side after each request.
 //
 // The last episode is an upheaval, which begins when the workloads have finished: a stray
 // agent, data directories restored from a copy, a truncated file, a change of the security
@@ -48,6 +48,12 @@
 //   - Users abandon UI streams with large results. The agents release the queries.
 //   - Connections to the servers break in the middle of responses. No user, cache, UI
 //     stream or DNS answer takes a partial response for a complete one.
+//   - Large values and snapshots cross a link as slow as 400 kbit/s. They arrive, and small
+//     writes and DNS queries beside them take at most 3 seconds.
+//   - Users stop reading until their socket buffers are full. Other users are unaffected,
+//     and the agent drops the stalled ones, but not one whose stream is merely quiet.
+//   - Services change during an outage. DNS omits the instances that its agent knows to be
+//     gone, and ?cached is right within 5 seconds of the outage's end.
 //
 // In every run, a panic is a violation even if the agent recovers from it.
 //
@@ -69,6 +75,7 @@
 //	faults_test.go     outages, procedures, mistakes and upheavals, with their names for -fault
 //	advice_test.go     the advice that the operator understands, and how it is followed
 //	stream_test.go     the UI's stream; bulk_test.go has large data and cut responses
+//	slowlink_test.go   slow transfers; stall_test.go has the users who stop reading
 //	replicas_test.go   the comparison of the servers' states
 //	workloads_test.go  the list of workloads; user_test.go and request_test.go run them
 //

@@ -41,6 +41,9 @@ var linkOutages = []fault{
 var requestFaults = []fault{
 	{"abandon UI streams", abandonStreams, nil},
 	{"cut responses short", cutResponses, nil},
+	{"transfer large values over a slow link", transferSlowly, nil},
+	{"stop reading responses", stopReading, nil},
+	{"change services during an outage", changeDuringOutage, nil},
 }
 
 // procedures are operator actions that the manual describes. Each starts with a healthy

@@ -45,3 +45,10 @@ func (o oneShot) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	return http.ReadResponse(bufio.NewReader(conn), req)
 }
+
+// halfClose runs an ordinary workload as a user who closes the sending side of the
+// connection after each request.
+func halfClose(u *user) {
+	u = u.withTransport(oneShot{u.cluster, pick(u.rng, "HTTP/1.0", "HTTP/1.1"), true})
+	pick(u.rng, singleKey, transaction, catalogTransaction, readBaseline)(u)
+}

@@ -39,7 +39,10 @@ const (
 	sameState        invariant = "running servers hold the same state at the same index"
 	adviceWorks      invariant = "following an agent's advice ends its refusal to serve"
 	wholeResponses   invariant = "a partial response is never presented as complete"
+	progresses       invariant = "a transfer that makes progress finishes"
+	independent      invariant = "a slow transfer does not hold up other requests"
 	released         invariant = "an agent releases the requests that users abandon or stall"
+	catchesUp        invariant = "cached results catch up within seconds of an outage"
 	documented       invariant = "the API behaves as documented"
 )
 

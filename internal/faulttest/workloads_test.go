@@ -25,4 +25,4 @@ var workloads = []workload{
 
 // visitors are workloads that use connections in unusual ways. They run throughout the
 // run, beside the others.
-var visitors = []func(*user){watchInUI, watchInUI}
+var visitors = []func(*user){watchInUI, watchInUI, halfClose}
