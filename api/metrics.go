@@ -15,6 +15,7 @@ import (
 	"praetor/internal/acl"
 	"praetor/internal/apitypes"
 	"praetor/internal/lib/metric"
+	"praetor/internal/lib/slowlock"
 	"praetor/internal/metricname"
 )
 
@@ -155,9 +156,7 @@ func (a *API) agentMetricsStream(c *call) (any, error) {
 			if err != nil || write(append(line, '\n')) != nil {
 				return
 			}
-			select {
-			case <-time.After(metricsInterval):
-			case <-ctx.Done():
+			if !slowlock.Sleep(ctx, metricsInterval) {
 				return
 			}
 		}

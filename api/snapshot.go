@@ -17,6 +17,7 @@ import (
 	"praetor/internal/acl"
 	"praetor/internal/consulsnap"
 	"praetor/internal/header"
+	"praetor/internal/lib/slowlock"
 	"praetor/internal/state"
 )
 
@@ -232,9 +233,7 @@ func (a *API) restore(c *call, u *upload) error {
 			u.notes = append(u.notes, restoreNotes(res, u.level, before)...)
 			return nil
 		}
-		select { // the leader is still loading the state
-		case <-time.After(restoreRetryInterval):
-		case <-ctx.Done():
+		if !slowlock.Sleep(ctx, restoreRetryInterval) { // the leader is still loading the state
 			return ctx.Err()
 		}
 	}

@@ -141,10 +141,7 @@ func (p *pageHandler) watch(ctx context.Context, r *http.Request, position int, 
 		if result.Status == http.StatusUnauthorized || result.Status == http.StatusForbidden {
 			pause = keepaliveInterval // permissions rarely change
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		slowlock.Sleep(ctx, pause)
 	}
 }
 

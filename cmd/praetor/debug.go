@@ -20,6 +20,7 @@ import (
 
 	"praetor/api/client"
 	"praetor/internal/lib/redact"
+	"praetor/internal/lib/slowlock"
 )
 
 var debugCommand = command{
@@ -170,9 +171,7 @@ func (r *recording) run(ctx context.Context) {
 	}
 	for r.includes("metrics") || r.includes("pprof") {
 		r.sample(ctx, time.Now().UTC().Format(debugTimeFormat))
-		select {
-		case <-time.After(r.interval):
-		case <-recordingCtx.Done():
+		if !slowlock.Sleep(recordingCtx, r.interval) {
 			return
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"flag"
 	"fmt"
 	"strings"
-	"time"
 
 	"praetor/api/client"
+	"praetor/internal/lib/slowlock"
 )
 
 var sessionListCommand = command{
@@ -147,9 +147,7 @@ With -every, keeps renewing until interrupted or the session is invalidated.`,
 				if *every <= 0 {
 					return nil
 				}
-				select {
-				case <-time.After(*every):
-				case <-ctx.Done():
+				if !slowlock.Sleep(ctx, *every) {
 					return ctx.Err()
 				}
 			}

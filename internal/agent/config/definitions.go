@@ -35,12 +35,10 @@ func (b *builder) service(d *decoder, v *hcl.Value) {
 	if err != nil {
 		def = def.Placeholder(redact.Text(d.formatWarning(v.Offset, "%v", err)))
 	}
-	for i, earlier := range b.Definitions.Services {
-		if earlier.Spec.ID == def.Spec.ID && earlier.Spec.ID != "" {
-			d.warn(v.Offset, "service %q overrides an earlier definition; use different ids to keep both", def.Spec.ID)
-			b.Definitions.Services = slices.Delete(b.Definitions.Services, i, i+1)
-			break
-		}
+	sameID := func(s localcatalog.Service) bool { return s.Spec.ID == def.Spec.ID }
+	if i := slices.IndexFunc(b.Definitions.Services, sameID); i >= 0 && def.Spec.ID != "" {
+		d.warn(v.Offset, "service %q overrides an earlier definition; use different ids to keep both", def.Spec.ID)
+		b.Definitions.Services = slices.Delete(b.Definitions.Services, i, i+1)
 	}
 	for _, check := range def.Checks {
 		b.dropCheck(d, v, check.ID)

@@ -187,11 +187,11 @@ func (b *builder) setDisableHostNodeID(s string) error {
 // arguments is the parsed command line.
 type arguments struct {
 	dev         bool
-	files       []configPath           // in the order given
-	defaultHCL  bool                   // parse files as HCL by default
-	hclSnippets []string               // values of -hcl
-	beforeFiles []func(*builder) error // join and recursor flags, whose values precede those in files
-	afterFiles  []func(*builder) error // all other flags, applied after the files
+	files       []configPath     // in the order given
+	defaultHCL  bool             // parse files as HCL by default
+	hclSnippets []string         // values of -hcl
+	beforeFiles []func(*builder) // join and recursor flags, whose values precede those in files
+	afterFiles  []func(*builder) // all other flags, applied after the files
 
 	warnings []string // about flags that have no effect
 }
@@ -263,13 +263,12 @@ func (a *arguments) define(fs *flag.FlagSet, o option, name string) {
 		if slices.Contains([]string{"recursor", "retry-join", "retry-join-wan"}, o.names[0]) { // lists whose order matters
 			steps = &a.beforeFiles
 		}
-		*steps = append(*steps, func(b *builder) error {
+		*steps = append(*steps, func(b *builder) {
 			before := len(b.warnings)
-			err := o.set(b, s)
+			_ = o.set(b, s) // s is known to be valid
 			for i := range b.warnings[before:] {
 				b.warnings[before+i] = "-" + name + ": " + b.warnings[before+i]
 			}
-			return err
 		})
 		return nil
 	}

@@ -112,16 +112,16 @@ func load(args []string, env Environment) (*Config, []string, error) {
 	if a.dev {
 		b.applyDevDefaults()
 	}
-	if err := b.applyFlags(a.beforeFiles); err != nil {
-		return nil, a.warnings, err
+	for _, apply := range a.beforeFiles {
+		apply(b)
 	}
 	warnings, err := b.readFiles(a.files, a.defaultHCL, env)
 	warnings = append(a.warnings, warnings...)
 	if err != nil {
 		return nil, warnings, err
 	}
-	if err := b.applyFlags(a.afterFiles); err != nil {
-		return nil, warnings, err
+	for _, apply := range a.afterFiles {
+		apply(b)
 	}
 	for _, text := range a.hclSnippets {
 		w, err := b.merge("-hcl", true, []byte(text))
@@ -135,15 +135,6 @@ func load(args []string, env Environment) (*Config, []string, error) {
 	warnings = append(warnings, b.warnings...)
 	more, err := b.finish(env)
 	return &b.Config, append(warnings, more...), err
-}
-
-func (b *builder) applyFlags(flags []func(*builder) error) error {
-	for _, set := range flags {
-		if err := set(b); err != nil {
-			return fmt.Errorf("command line: %w", err)
-		}
-	}
-	return nil
 }
 
 // defaults returns the configuration without any files or flags.

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"net"
 	"time"
+
+	"praetor/internal/lib/slowlock"
 )
 
 // acceptPause is the delay after a failed Accept. The usual cause is too many open
@@ -24,9 +26,7 @@ func Accept(ctx context.Context, l net.Listener, log *slog.Logger) net.Conn {
 			return nil
 		}
 		log.Warn("agent: cannot accept a connection", "error", err)
-		select {
-		case <-time.After(acceptPause):
-		case <-ctx.Done():
+		if !slowlock.Sleep(ctx, acceptPause) {
 			return nil
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"praetor/catalog"
 	"praetor/internal/lib/cache"
 	"praetor/internal/lib/panics"
+	"praetor/internal/lib/slowlock"
 )
 
 // probePause is the maximum pause between probes. Up to half is subtracted as jitter.
@@ -98,10 +99,7 @@ func (c *Cache) track(s Subject, o *outage, cause error) {
 		defer panics.Recover(c.Log, nil)
 		defer close(recovered)
 		for !c.probe(s) && c.ctx.Err() == nil {
-			select {
-			case <-time.After(probePause - c.Rand.Duration(probePause/2)):
-			case <-c.ctx.Done():
-			}
+			slowlock.Sleep(c.ctx, probePause-c.Rand.Duration(probePause/2))
 		}
 	}()
 	select {

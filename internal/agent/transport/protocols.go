@@ -14,6 +14,7 @@ import (
 
 	"praetor/internal/agent/transport/mux"
 	"praetor/internal/agent/trust"
+	"praetor/internal/lib/slowlock"
 )
 
 // protocols holds the two transports that carry requests to the server port. Most
@@ -102,9 +103,7 @@ func (p *protocols) drain(ctx context.Context) {
 	p.closeFrames()
 	for range maxDrainTime / drainCheckInterval {
 		p.http2.CloseIdleConnections()
-		select {
-		case <-time.After(drainCheckInterval):
-		case <-ctx.Done():
+		if !slowlock.Sleep(ctx, drainCheckInterval) {
 			return
 		}
 	}

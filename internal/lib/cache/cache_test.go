@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"praetor/internal/lib/slowlock"
 )
 
 func noJitter(time.Duration) time.Duration { return 0 }
@@ -74,7 +76,7 @@ func TestWatchAcceptsLowerIndexOnlyFromCurrentServer(t *testing.T) {
 		c := New[int, int](t.Context(), Limits{Entries: 1, Watches: 1}, noJitter)
 		c.Put(0, Result[int]{Index: 10}, time.Now(), &Watch[int]{Fetch: func(ctx context.Context, index uint64) (Result[int], error) {
 			if index > 0 {
-				sleep(ctx, Wait)
+				slowlock.Sleep(ctx, Wait)
 			}
 			return Result[int]{Index: 3, Staleness: time.Duration(staleness.Load())}, nil
 		}})
@@ -99,7 +101,7 @@ func TestPinnedWatchSurvivesPanicAndSkipsBackoff(t *testing.T) {
 				panic(http.ErrAbortHandler)
 			}
 			if index > 0 {
-				sleep(ctx, Wait)
+				slowlock.Sleep(ctx, Wait)
 			}
 			return Result[int]{Index: 2}, nil
 		}})
@@ -139,10 +141,10 @@ func reconnect(t *testing.T, agents, watches int, outage, recovery time.Duration
 					return Result[int]{}, errors.New("no server")
 				}
 				if index > 0 {
-					sleep(ctx, Wait)
+					slowlock.Sleep(ctx, Wait)
 				} else {
 					count(agent, +1)
-					sleep(ctx, 200*time.Millisecond)
+					slowlock.Sleep(ctx, 200*time.Millisecond)
 					count(agent, -1)
 				}
 				return Result[int]{Index: 2}, nil

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"praetor/internal/lib/panics"
+	"praetor/internal/lib/slowlock"
 )
 
 // Wait is the wait time of the blocking queries that keep entries current.
@@ -125,11 +126,11 @@ func (c *Cache[K, V]) refetch(ctx context.Context, e *entry[K, V], w *Watch[V], 
 	}
 	c.mu.Unlock()
 
-	sleep(ctx, minBackoff/2)
-	sleep(unwanted, backoff-minBackoff/2)
+	slowlock.Sleep(ctx, minBackoff/2)
+	slowlock.Sleep(unwanted, backoff-minBackoff/2)
 	if acquire(unwanted, dc.slots) {
 		defer func() { <-dc.slots }()
-		sleep(unwanted, c.jitter(refetchPause))
+		slowlock.Sleep(unwanted, c.jitter(refetchPause))
 	} else if acquire(ctx, dc.demandSlots) {
 		defer func() {
 			if next == 0 { // limits the rate of failing attempts
@@ -191,11 +192,4 @@ func (c *Cache[K, V]) fetch(ctx context.Context, e *entry[K, V], w *Watch[V], in
 		c.unwatch(e)
 	}
 	return next
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }

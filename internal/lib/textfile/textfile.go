@@ -27,15 +27,18 @@ func ToUTF8(b []byte) ([]byte, error) {
 }
 
 // Read reads a file and converts it with [ToUTF8]. Errors include the file name.
-func Read(name string) ([]byte, error) {
+func Read(name string) ([]byte, error) { return read(name, ToUTF8) }
+
+func read[T any](name string, parse func([]byte) (T, error)) (none T, err error) {
 	b, err := os.ReadFile(name)
 	if err != nil {
-		return nil, err
+		return none, err
 	}
-	if b, err = ToUTF8(b); err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+	v, err := parse(b)
+	if err != nil {
+		return none, fmt.Errorf("%s: %w", name, err)
 	}
-	return b, nil
+	return v, nil
 }
 
 // ErrEmpty is returned by [ParseSecret] for empty input.
@@ -54,17 +57,7 @@ func ParseSecret(b []byte) (string, error) {
 
 // ReadSecret reads a file and passes its contents to [ParseSecret]. Errors include the
 // file name.
-func ReadSecret(name string) (string, error) {
-	b, err := os.ReadFile(name)
-	if err != nil {
-		return "", err
-	}
-	secret, err := ParseSecret(b)
-	if err != nil {
-		return "", fmt.Errorf("%s: %w", name, err)
-	}
-	return secret, nil
-}
+func ReadSecret(name string) (string, error) { return read(name, ParseSecret) }
 
 func decode(b []byte) ([]byte, error) {
 	switch {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"time"
 
 	"praetor/catalog"
@@ -81,15 +82,9 @@ type tail struct {
 
 // Write implements io.Writer. It never fails.
 func (t *tail) Write(b []byte) (int, error) {
-	n := len(b)
-	if len(b) > t.limit {
-		b = b[len(b)-t.limit:]
-	}
-	if excess := len(t.buf) + len(b) - t.limit; excess > 0 {
-		t.buf = append(t.buf[:0], t.buf[excess:]...)
-	}
-	t.buf = append(t.buf, b...)
-	return n, nil
+	t.buf = append(t.buf, b[max(0, len(b)-t.limit):]...)
+	t.buf = slices.Delete(t.buf, 0, max(0, len(t.buf)-t.limit))
+	return len(b), nil
 }
 
 // String returns the retained bytes.
