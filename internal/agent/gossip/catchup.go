@@ -20,16 +20,6 @@ import (
 // history. A peer whose release has no key history replies to both requests and closes
 // the connection.
 
-// loadHistory reads the history file. The history contains no keys, so it is stored even
-// if the keyring is not.
-func (g *Guard) loadHistory() error {
-	_, err := g.data.Load(g.historyFile, func(b []byte) (err error) {
-		g.history, err = keyring.DecodeHistory(b)
-		return err
-	})
-	return err
-}
-
 // commit persists a ring and its history, then makes them current. The caller must hold
 // g.ringMu.
 //

@@ -93,7 +93,12 @@ func NewGuard(e Encryption, log *slog.Logger) (*Guard, error) {
 	g := newGuard(e.Label, log)
 	g.data, g.ringFile, g.historyFile = e.Dir, e.File, e.HistoryFile
 	g.sendPlaintext, g.acceptPlaintext, g.random = e.SendPlaintext, e.AcceptPlaintext, e.Rand
-	if err := g.loadHistory(); err != nil {
+	// The history contains no keys, so it is stored even if the keyring is not.
+	_, err := g.data.Load(g.historyFile, func(b []byte) (err error) {
+		g.history, err = keyring.DecodeHistory(b)
+		return err
+	})
+	if err != nil {
 		return nil, err
 	}
 	return g, g.loadRing(e.Key)
@@ -151,13 +156,8 @@ func (g *Guard) MaxPlaintext(size int) int {
 	return size - keyring.Overhead
 }
 
-// context returns the context that a message is cryptographically bound to. previous is
-// the nonce of the message being responded to.
-func (g *Guard) context(kind keyring.Kind, previous keyring.Nonce) keyring.Context {
-	return keyring.Context{Label: g.label, Kind: kind, Previous: previous}
-}
-
-// seal encrypts a message, unless outgoing encryption is disabled.
+// seal encrypts a message, unless outgoing encryption is disabled. It binds the message
+// to previous, the nonce of the message that it responds to.
 func (g *Guard) seal(kind keyring.Kind, previous keyring.Nonce, b []byte) ([]byte, keyring.Nonce) {
 	return g.sealWith(g.ring.Load(), kind, previous, b)
 }
@@ -168,7 +168,7 @@ func (g *Guard) sealWith(r *keyring.Ring, kind keyring.Kind, previous keyring.No
 	}
 	var n keyring.Nonce
 	g.random.Fill(n[:])
-	return r.Seal(nil, g.context(kind, previous), n, b), n
+	return r.Seal(nil, keyring.Context{Label: g.label, Kind: kind, Previous: previous}, n, b), n
 }
 
 // adoptSpare replaces the ring with spare, after a peer has accepted spare's primary
@@ -212,7 +212,7 @@ func (g *Guard) openWith(r *keyring.Ring, kind keyring.Kind, previous keyring.No
 	case !sealed:
 		return nil, keyring.Nonce{}, &dropError{dropUnencrypted, "message is not encrypted, but this agent requires encryption: start the other agent with -encrypt"}
 	}
-	plain, n, err := r.Open(g.context(kind, previous), b)
+	plain, n, err := r.Open(keyring.Context{Label: g.label, Kind: kind, Previous: previous}, b)
 	switch {
 	case errors.Is(err, keyring.ErrKey):
 		return nil, n, &dropError{dropUndecryptable, "message cannot be decrypted: the sender may have a different -encrypt key or datacenter"}

@@ -406,7 +406,7 @@ func TestFallsBackToConfiguredKeyWhenRingIsRejected(t *testing.T) {
 // with it are accepted.
 func FuzzGuard(f *testing.F) {
 	sender, _ := testGuard(f, "dc1", testKey(f, 1))
-	b := sender.ring.Load().Seal(nil, sender.context(keyring.Datagram, keyring.Nonce{}), keyring.Nonce{9}, []byte("genuine")) // fixed nonce, so that all fuzz workers get the same bytes
+	b := sender.ring.Load().Seal(nil, keyring.Context{Label: sender.label, Kind: keyring.Datagram}, keyring.Nonce{9}, []byte("genuine")) // fixed nonce, so that all fuzz workers get the same bytes
 	f.Add(b)
 	f.Add([]byte("\x01clear"))
 	f.Fuzz(func(t *testing.T, in []byte) {

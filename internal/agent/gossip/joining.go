@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"praetor/internal/agent/loop"
 	"praetor/internal/agenttags"
 	"praetor/internal/datadir"
 	"praetor/internal/iopolicy/join"
@@ -285,25 +284,10 @@ func (p *Pool) resolve(ctx context.Context, target string) ([]netip.AddrPort, er
 
 // requestJoin starts a join with the agent at addr and waits for the result.
 func (p *Pool) requestJoin(ctx context.Context, addr netip.AddrPort) error {
-	c := make(chan error, 1)
-	err := p.Loop.Post(ctx, func(now time.Duration) {
-		p.joins[addr] = append(p.joins[addr], c)
+	return p.await(ctx, "join "+addr.String(), func(now time.Duration, result chan error) {
+		p.joins[addr] = append(p.joins[addr], result)
 		p.core.Join(now, addr)
 	})
-	if err != nil {
-		return err
-	}
-	select {
-	case err := <-c:
-		if err != nil {
-			return fmt.Errorf("join %v: %w", addr, err)
-		}
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("join %v: %w", addr, context.Cause(ctx))
-	case <-p.Loop.Done:
-		return loop.ErrStopped
-	}
 }
 
 // JoinOne joins through one additional target, "host" or "host:port". It does nothing

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/loop"
+	"praetor/internal/agenttags"
 	"praetor/internal/datadir"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/metric"
@@ -46,7 +47,7 @@ type Pool struct {
 	// Pending joins, pings and leaves. Only the goroutine that runs Loop accesses them.
 	joins   map[netip.AddrPort][]chan error
 	pings   map[swim.PingID]chan struct{}
-	leaving []chan struct{}
+	leaving []chan error
 
 	members atomic.Pointer[[]swim.Member]
 	counts  atomic.Pointer[Counts]
@@ -112,6 +113,33 @@ func (p *Pool) Run(ctx context.Context) {
 // Members returns this agent's view of the members, sorted by name and excluding pruned
 // ones.
 func (p *Pool) Members() []swim.Member { return *p.members.Load() }
+
+// Counts summarizes the list that Pool.Members returns.
+type Counts struct {
+	All, Live, Dead, Left int
+	LiveServers           int
+}
+
+// Counts returns the number of members in each state. They are counted when the members
+// change, so monitoring a large pool costs no more than monitoring a small one.
+func (p *Pool) Counts() Counts { return *p.counts.Load() }
+
+func countMembers(members []swim.Member) *Counts {
+	c := &Counts{All: len(members)}
+	for _, m := range members {
+		switch {
+		case m.State == swim.Dead:
+			c.Dead++
+		case m.State == swim.Left:
+			c.Left++
+		case m.State.Live():
+			if c.Live++; m.Tags[agenttags.TagRole] == agenttags.RoleServer {
+				c.LiveServers++
+			}
+		}
+	}
+	return c
+}
 
 // LatestMembers is like Members, but returns the latest state of each member, including
 // whether it is suspected.
@@ -291,22 +319,31 @@ func (p *Pool) Restart(ctx context.Context, core *swim.Pool) error {
 // announceLeave announces that this agent is leaving, and waits until enough members
 // know.
 func (p *Pool) announceLeave(ctx context.Context) error {
-	c := make(chan struct{})
-	err := p.Loop.Post(ctx, func(now time.Duration) {
-		p.leaving = append(p.leaving, c)
+	return p.await(ctx, "leave", func(now time.Duration, result chan error) {
+		p.leaving = append(p.leaving, result)
 		p.core.Leave(now)
 	})
+}
+
+// await calls start on the loop and waits until ApplyEffects sends to or closes result.
+// op names the operation in errors.
+func (p *Pool) await(ctx context.Context, op string, start func(now time.Duration, result chan error)) error {
+	result := make(chan error, 1)
+	err := p.Loop.Post(ctx, func(now time.Duration) { start(now, result) })
 	if err != nil {
 		return err
 	}
 	select {
-	case <-c:
-		return nil
+	case err = <-result:
 	case <-ctx.Done():
-		return fmt.Errorf("leave: %w", context.Cause(ctx))
+		err = context.Cause(ctx)
 	case <-p.Loop.Done:
 		return loop.ErrStopped
 	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", op, err)
+	}
+	return nil
 }
 
 // AddFailed adds those of the members that are unknown, as failed. See [swim.Pool.AddFailed].

@@ -187,8 +187,6 @@ func (port *Port) Send(ps []swim.Packet) {
 	}
 }
 
-var errTooManyStreams = errors.New("too many concurrent exchanges")
-
 // StartStreams starts the exchanges that the core requested, and calls reply with the
 // result of each.
 func (port *Port) StartStreams(ctx context.Context, ss []swim.Stream, reply func(swim.StreamID, []byte, error)) {
@@ -204,7 +202,7 @@ func (port *Port) StartStreams(ctx context.Context, ss []swim.Stream, reply func
 				}
 			}()
 		default:
-			go reply(s.ID, nil, errTooManyStreams)
+			go reply(s.ID, nil, errBusy)
 		}
 	}
 }
