@@ -215,20 +215,20 @@ func TestLoadRejectsCorruptSnapshot(t *testing.T) {
 			t.Fatalf("truncated to %d bytes: got %v, want io.ErrUnexpectedEOF", n, err)
 		}
 	}
-	node := string(appendIndexes(appendNode(nil, &Node{Node: "n", Address: "a", ID: "i"}), 1, 1))
-	sameID := string(appendIndexes(appendNode(nil, &Node{Node: "m", Address: "a", ID: "i"}), 1, 1))
+	node := string(wire.AppendUvarints(appendNode(nil, &Node{Node: "n", Address: "a", ID: "i"}), 1, 1))
+	sameID := string(wire.AppendUvarints(appendNode(nil, &Node{Node: "m", Address: "a", ID: "i"}), 1, 1))
 	service := func(node string) string {
 		s := Service{ID: "s", Service: "s", Weights: Weights{1, 1}}
-		return string(appendIndexes(appendService(wire.AppendString(nil, node), &s), 1, 1))
+		return string(wire.AppendUvarints(appendService(wire.AppendString(nil, node), &s), 1, 1))
 	}
 	check := func(node, service string) string {
 		c := Check{Node: node, CheckID: "c", Status: Passing, ServiceID: service}
-		return string(appendIndexes(appendCheck(nil, &c), 1, 1)) // no definition: it was added in version 4
+		return string(wire.AppendUvarints(appendCheck(nil, &c), 1, 1)) // no definition: it was added in version 4
 	}
 	coord := string(appendCoordinate(nil, &Coordinate{"n", coordinate.Origin()}))
 	query := func(id, name string) string {
 		q := Query{ID: id, Name: name, Service: ServiceQuery{Service: "s"}}
-		return string(appendIndexes(appendQuery(nil, &q), 1, 1))
+		return string(wire.AppendUvarints(appendQuery(nil, &q), 1, 1))
 	}
 	loadFrames := func(payloads ...string) error {
 		var b []byte

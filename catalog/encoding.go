@@ -249,13 +249,13 @@ func AppendRow(dst []byte, row Row) []byte {
 	switch {
 	case row.Node != nil:
 		dst = appendNode(append(dst, rowNode), row.Node)
-		return appendIndexes(dst, row.Node.CreateIndex, row.Node.ModifyIndex)
+		return wire.AppendUvarints(dst, row.Node.CreateIndex, row.Node.ModifyIndex)
 	case row.Service != nil:
 		dst = appendService(append(dst, rowService), row.Service)
-		return appendIndexes(dst, row.Service.CreateIndex, row.Service.ModifyIndex)
+		return wire.AppendUvarints(dst, row.Service.CreateIndex, row.Service.ModifyIndex)
 	}
 	dst = appendFullCheck(append(dst, rowCheck), row.Check)
-	return appendIndexes(dst, row.Check.CreateIndex, row.Check.ModifyIndex)
+	return wire.AppendUvarints(dst, row.Check.CreateIndex, row.Check.ModifyIndex)
 }
 
 // appendFullCheck is like appendCheck but includes the fields that appendCheck omits.

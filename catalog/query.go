@@ -267,13 +267,10 @@ func (q *Query) Validate() error {
 	)
 	_, fieldErr := q.Service.mapStrings(func(s string) (string, error) { return s, validateOptionalName("field of Service", s) })
 	err = cmp.Or(err, fieldErr)
-	switch ttl, parseErr := time.ParseDuration(q.DNS.TTL); {
-	case err != nil || q.DNS.TTL == "":
-	case len(q.DNS.TTL) > MaxName || parseErr != nil || ttl < 0:
-		err = fmt.Errorf("%w: DNS.TTL %q is not a duration such as 10s", ErrInvalid, abbreviate(q.DNS.TTL))
-	}
-	switch {
+	switch ttl, isDuration := q.DNS.Lifetime(); {
 	case err != nil:
+	case q.DNS.TTL != "" && (len(q.DNS.TTL) > MaxName || !isDuration || ttl < 0):
+		err = fmt.Errorf("%w: DNS.TTL %q is not a duration such as 10s", ErrInvalid, abbreviate(q.DNS.TTL))
 	case q.Template.Type == "" && q.Template.Regexp != "":
 		err = fmt.Errorf("%w: Template.Type is missing; it must be %q", ErrInvalid, NamePrefixMatch)
 	case q.Template.Type == NamePrefixMatch:

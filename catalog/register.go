@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -86,9 +87,7 @@ func (t *Txn) planNodeChange(r Registration) (nodeChange, error) {
 	} else if exists && sameNode(existing, &n) {
 		return nodeChange{}, nil
 	}
-	if n.CreateIndex == 0 {
-		n.CreateIndex = t.index
-	}
+	n.CreateIndex = cmp.Or(n.CreateIndex, t.index)
 	n.ModifyIndex = t.index
 	return nodeChange{node: &n, oldName: oldName}, nil
 }

@@ -50,32 +50,29 @@ func (s *State) write(w io.Writer) {
 	}
 	buf = writeFrame(buf)
 	for _, n := range s.nodes.All("", nil) {
-		buf = writeFrame(appendIndexes(appendNode(buf, n), n.CreateIndex, n.ModifyIndex))
+		buf = writeFrame(wire.AppendUvarints(appendNode(buf, n), n.CreateIndex, n.ModifyIndex))
 	}
 	for k, v := range s.services.All("", nil) {
 		// The key is the node name, a separator and the service ID. Write only the node
 		// name.
 		buf = wire.AppendString(buf, k[:len(k)-len(radix.Separator)-len(v.ID)])
-		buf = writeFrame(appendIndexes(appendService(buf, v), v.CreateIndex, v.ModifyIndex))
+		buf = writeFrame(wire.AppendUvarints(appendService(buf, v), v.CreateIndex, v.ModifyIndex))
 	}
 	for _, c := range s.checks.All("", nil) {
-		buf = writeFrame(wire.AppendString(appendIndexes(appendCheck(buf, c), c.CreateIndex, c.ModifyIndex), c.Definition))
+		buf = wire.AppendUvarints(appendCheck(buf, c), c.CreateIndex, c.ModifyIndex)
+		buf = writeFrame(wire.AppendString(buf, c.Definition))
 	}
 	for _, c := range s.coordinates.All("", nil) {
 		buf = writeFrame(appendCoordinate(buf, c))
 	}
 	for _, q := range s.queries.All("", nil) {
-		buf = writeFrame(appendIndexes(appendQuery(buf, q), q.CreateIndex, q.ModifyIndex))
+		buf = writeFrame(wire.AppendUvarints(appendQuery(buf, q), q.CreateIndex, q.ModifyIndex))
 	}
 	for _, marks := range []radix.Tree[uint64]{s.marks.live, s.marks.tombs} {
 		for k, mark := range marks.All("", nil) {
 			buf = writeFrame(wire.AppendUvarint(wire.AppendString(buf, k), mark))
 		}
 	}
-}
-
-func appendIndexes(dst []byte, create, modify uint64) []byte {
-	return wire.AppendUvarint(wire.AppendUvarint(dst, create), modify)
 }
 
 // Load reads a state written by Save, without reading past its end, and rebuilds the

@@ -17,9 +17,7 @@ func (r Registration) Normalize() Registration {
 	if r.Service != nil {
 		s := *r.Service
 		s.ID = cmp.Or(s.ID, s.Service)
-		if s.Weights == (Weights{}) {
-			s.Weights = Weights{Passing: 1, Warning: 1}
-		}
+		s.Weights = cmp.Or(s.Weights, Weights{Passing: 1, Warning: 1})
 		r.Service = &s
 	}
 	r.Checks = slices.Clone(r.Checks)

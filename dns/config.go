@@ -122,9 +122,7 @@ func (c Config) normalize() (Config, error) {
 	if c.UDP.AnswerLimit < 1 {
 		return c, fmt.Errorf("dns: udp_answer_limit is %d, must be at least 1", c.UDP.AnswerLimit)
 	}
-	switch c.Recursion.Strategy {
-	case Sequential, Random:
-	default:
+	if c.Recursion.Strategy != Sequential && c.Recursion.Strategy != Random {
 		return c, fmt.Errorf("dns: recursor_strategy is %q, must be %q or %q", c.Recursion.Strategy, Sequential, Random)
 	}
 	ttls := make(map[string]time.Duration, len(c.TTL.Service))

@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -55,10 +56,7 @@ func worstStatus(inst *catalog.Instance) string {
 // srvWeight returns the instance's SRV weight, which depends on its health. An instance
 // without weights has weight 1.
 func srvWeight(inst *catalog.Instance) uint16 {
-	w := inst.Service.Weights
-	if w == (catalog.Weights{}) {
-		w = catalog.Weights{Passing: 1, Warning: 1}
-	}
+	w := cmp.Or(inst.Service.Weights, catalog.Weights{Passing: 1, Warning: 1})
 	weight := w.Passing
 	if worstStatus(inst) == catalog.Warning {
 		weight = w.Warning

@@ -142,8 +142,7 @@ func AppendCommand(dst []byte, c Command) []byte {
 	dst = append(dst, commandVersion, byte(c.Op))
 	dst = wire.AppendString(dst, c.Key)
 	dst = wire.AppendBytes(dst, c.Value)
-	dst = wire.AppendUvarint(dst, c.Flags)
-	dst = wire.AppendUvarint(dst, c.CAS)
+	dst = wire.AppendUvarints(dst, c.Flags, c.CAS)
 	switch c.Op {
 	case OpAcquire, OpRelease, OpSessionDestroy:
 		dst = wire.AppendString(dst, c.Session)

@@ -20,9 +20,7 @@ type record []byte
 // newRecord returns the record of e. It shares no memory with e.
 func newRecord(e *Entry) record {
 	header := make([]byte, 0, 64) // usually stays on the stack
-	for _, n := range [...]uint64{e.ModifyIndex, e.CreateIndex, e.Flags, e.LockIndex} {
-		header = wire.AppendUvarint(header, n)
-	}
+	header = wire.AppendUvarints(header, e.ModifyIndex, e.CreateIndex, e.Flags, e.LockIndex)
 	return slices.Concat(wire.AppendString(header, e.Session), e.Value)
 }
 

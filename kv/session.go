@@ -243,8 +243,7 @@ func AppendSession(dst []byte, s *Session) []byte {
 	for _, text := range []string{s.ID, s.Name, s.Node, string(s.Behavior)} {
 		dst = wire.AppendString(dst, text)
 	}
-	dst = wire.AppendUvarint(dst, uint64(s.LockDelay))
-	dst = wire.AppendUvarint(dst, uint64(s.TTL))
+	dst = wire.AppendUvarints(dst, uint64(s.LockDelay), uint64(s.TTL))
 	dst = wire.AppendUvarint(dst, uint64(len(s.NodeChecks)))
 	for _, id := range s.NodeChecks {
 		dst = wire.AppendString(dst, id)
@@ -253,8 +252,7 @@ func AppendSession(dst []byte, s *Session) []byte {
 	for _, c := range s.ServiceChecks {
 		dst = wire.AppendString(wire.AppendString(dst, c.ID), c.Namespace)
 	}
-	dst = wire.AppendUvarint(dst, s.CreateIndex)
-	return wire.AppendUvarint(dst, s.ModifyIndex)
+	return wire.AppendUvarints(dst, s.CreateIndex, s.ModifyIndex)
 }
 
 // DecodeSession is the inverse of AppendSession. It checks only size limits.
@@ -295,8 +293,7 @@ func readDuration(r *wire.Reader) time.Duration {
 
 func appendDelay(dst []byte, d Delay) []byte {
 	dst = wire.AppendString(dst, d.Key)
-	dst = wire.AppendUvarint(dst, uint64(d.For))
-	return wire.AppendUvarint(dst, d.Index)
+	return wire.AppendUvarints(dst, uint64(d.For), d.Index)
 }
 
 func readDelay(r *wire.Reader) Delay {

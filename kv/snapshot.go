@@ -40,11 +40,8 @@ func (s *State) write(w io.Writer) {
 		w.Write(frame)
 		return payload[:0]
 	}
-	buf := append([]byte(snapshotMagic), snapshotVersion)
-	for _, n := range s.headerFields() {
-		buf = wire.AppendUvarint(buf, n)
-	}
-	buf = writeFrame(buf)
+	header := s.headerFields()
+	buf := writeFrame(wire.AppendUvarints(append([]byte(snapshotMagic), snapshotVersion), header[:]...))
 	for key, r := range s.entries.All("", nil) {
 		e := r.entry(key)
 		buf = writeFrame(AppendEntry(buf, &e))
@@ -221,11 +218,9 @@ func (l *loader) accept(r *wire.Reader, key string) bool {
 func AppendEntry(dst []byte, e *Entry) []byte {
 	dst = wire.AppendString(dst, e.Key)
 	dst = wire.AppendBytes(dst, e.Value)
-	dst = wire.AppendUvarint(dst, e.Flags)
-	dst = wire.AppendUvarint(dst, e.LockIndex)
+	dst = wire.AppendUvarints(dst, e.Flags, e.LockIndex)
 	dst = wire.AppendString(dst, e.Session)
-	dst = wire.AppendUvarint(dst, e.CreateIndex)
-	return wire.AppendUvarint(dst, e.ModifyIndex)
+	return wire.AppendUvarints(dst, e.CreateIndex, e.ModifyIndex)
 }
 
 // DecodeEntry reads an entry written by AppendEntry. The entry shares no memory with

@@ -42,7 +42,7 @@ func InspectState(b []byte) iter.Seq[Statement] {
 				continue
 			}
 			for _, r := range decodeRecords(wire.NewReader(section)) {
-				if !yield(r.toSaid()) {
+				if !yield(r.toStatement()) {
 					return
 				}
 			}
@@ -68,26 +68,23 @@ func sectionsOf(b []byte) iter.Seq2[sectionKind, []byte] {
 	}
 }
 
-func (c *claim) toSaid() Statement {
+func (c claim) toStatement() Statement {
 	return Statement{Kind: c.state.String(), Name: c.Name, Incarnation: c.incarnation, Addr: c.Addr, Accuser: c.accuser}
 }
 
 // inspectSection decodes one section. ok is false unless it is a probe message or a
 // claim.
 func inspectSection(kind sectionKind, body *wire.Reader) (s Statement, ok bool) {
-	var c claim
 	switch kind {
 	case kindPing, kindAck, kindNack, kindPingReq:
 		p := decodeProbe(kind, body)
 		return Statement{Kind: probeKindNames[kind], Seq: uint32(p.seq), Name: p.target}, true
 	case kindAlive:
-		c = decodeAlive(body)
+		return decodeAlive(body).toStatement(), true
 	case kindSuspect, kindDead, kindLeft, kindPruned:
-		c = decodeAccusation(kind, body)
-	default:
-		return Statement{}, false
+		return decodeAccusation(kind, body).toStatement(), true
 	}
-	return c.toSaid(), true
+	return Statement{}, false
 }
 
 var probeKindNames = [...]string{kindPing: "ping", kindAck: "ack", kindNack: "nack", kindPingReq: "ping-req"}

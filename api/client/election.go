@@ -29,14 +29,13 @@ func (c *Client) Campaign(ctx context.Context, key string, o LockOptions, lead f
 		err = lead(leadCtx, l.Fence)
 		stop()
 		cancel()
-		var lost *LostError
 		unlockCtx, cancelUnlock := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
 		unlockErr := l.Unlock(unlockCtx)
 		cancelUnlock()
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case !errors.As(unlockErr, &lost):
+		case !errors.As(unlockErr, new(*LostError)):
 			return err
 		}
 		o.retryUnreachable = true // an unreachable agent is a common reason for losing the lock

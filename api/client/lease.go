@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync/atomic"
@@ -33,7 +34,6 @@ type Lease struct {
 	c         *Client
 	window    time.Duration
 	lockDelay time.Duration
-	ttl       time.Duration
 
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -70,10 +70,8 @@ const minWindow = 100 * time.Millisecond
 // Keep creates a session and keeps it alive by renewing it in the background until
 // Close is called or the session is lost. ctx applies only to creating the session.
 func (s Session) Keep(ctx context.Context, spec NewSession) (*Lease, error) {
-	if spec.TTL == 0 {
-		spec.TTL = DefaultTTL
-	}
-	l := &Lease{c: s.c, ttl: spec.TTL, window: spec.TTL, lockDelay: min(spec.LockDelay, kv.MaxLockDelay), done: make(chan struct{})}
+	spec.TTL = cmp.Or(spec.TTL, DefaultTTL)
+	l := &Lease{c: s.c, window: spec.TTL, lockDelay: min(spec.LockDelay, kv.MaxLockDelay), done: make(chan struct{})}
 	switch {
 	case l.lockDelay == 0:
 		l.lockDelay = DefaultLockDelay
@@ -86,7 +84,7 @@ func (s Session) Keep(ctx context.Context, spec NewSession) (*Lease, error) {
 		l.window = min(l.window, l.lockDelay)
 	}
 	if l.window < minWindow {
-		return nil, fmt.Errorf("keep a session: a TTL of %v and a LockDelay of %v leave no time to renew it: use at least %v, or NoLockDelay", l.ttl, spec.LockDelay, minWindow)
+		return nil, fmt.Errorf("keep a session: a TTL of %v and a LockDelay of %v leave no time to renew it: use at least %v, or NoLockDelay", spec.TTL, spec.LockDelay, minWindow)
 	}
 	l.lastRenewalSent.Store(new(time.Now()))
 	id, err := s.Create(ctx, spec)
