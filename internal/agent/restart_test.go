@@ -254,3 +254,21 @@ func TestChecksSurviveRestart(t *testing.T) {
 	}
 	h.Stop()
 }
+
+// An operator may copy peers.json to every machine, including a new one.
+func TestNewServerIgnoresPeersFile(t *testing.T) {
+	dir := t.TempDir()
+	peers := filepath.Join(dir, "raft", "peers.json")
+	err := errors.Join(os.Mkdir(filepath.Dir(peers), 0o700), os.WriteFile(peers, []byte(`["10.0.0.1:8300"]`), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, err := startServer(t, dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer a.Stop()
+	if _, err := os.Stat(peers + ".ignored"); err != nil {
+		t.Error(err)
+	}
+}

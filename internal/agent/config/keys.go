@@ -126,12 +126,7 @@ func (b *builder) keys() table {
 	maps.Copy(t, b.aclKeys())
 	maps.Copy(t, b.joinKeys())
 	maps.Copy(t, b.logKeys())
-	for key, reason := range unsupportedKeys {
-		t[key] = unsupported(reason)
-	}
-	for _, key := range ignoredKeys {
-		t[key] = ignored
-	}
+	t.addUnsupported()
 	return t
 }
 
@@ -148,6 +143,16 @@ func (b *builder) definitionKeys() table {
 		"check":    oneOrMore(check),
 		"checks":   listOf(check),
 		"watches":  listOf(Setting{Form: "object", Keys: watchKeys(&watch), set: b.watch}),
+	}
+}
+
+// addUnsupported adds the Consul keys that have no effect in Praetor.
+func (t table) addUnsupported() {
+	for key, reason := range unsupportedKeys {
+		t[key] = unsupported(reason)
+	}
+	for _, key := range ignoredKeys {
+		t[key] = ignored
 	}
 }
 
