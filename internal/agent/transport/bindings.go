@@ -27,7 +27,7 @@ var ErrNoBindings = errors.New("the server does not exchange bindings; it may ru
 // server's bindings. Each exchange uses a new connection, so the response comes from
 // whichever server currently has the address.
 func (d Dialer) ExchangeBindings(ctx context.Context, server netip.AddrPort, m wan.Message) (wan.Message, error) {
-	c, err := d.dial(ctx, portBindings, server.String())
+	c, err := d.dial(ctx, portBindings, server.String(), dialTimeout)
 	if err != nil {
 		return wan.Message{}, dialCause(err)
 	}

@@ -17,7 +17,7 @@ import (
 	"praetor/internal/lib/slowlock"
 )
 
-// protocols holds the two transports that carry requests to the server port. Most
+// protocols holds the transports that carry requests to the server port. Most
 // requests are short and complete immediately, and are sent as frames on one connection
 // (package mux). A request that may be large or may block uses one HTTP/2 connection
 // instead, so that it does not delay the others.
@@ -28,6 +28,9 @@ import (
 type protocols struct {
 	frames *mux.Client
 	http2  *http.Transport
+	// uploads has its own connection. On a slow link, other requests would queue behind
+	// an upload, and its window updates behind their responses.
+	uploads *http.Transport
 
 	credentials   trust.Credentials // used to open the connections
 	shortRequests sync.WaitGroup    // counts the requests that may use frames
@@ -103,6 +106,7 @@ func (p *protocols) drain(ctx context.Context) {
 	p.closeFrames()
 	for range maxDrainTime / drainCheckInterval {
 		p.http2.CloseIdleConnections()
+		p.uploads.CloseIdleConnections()
 		if !slowlock.Sleep(ctx, drainCheckInterval) {
 			return
 		}
@@ -125,11 +129,12 @@ func newProtocols(ctx context.Context, d Dialer, c trust.Credentials) *protocols
 	http2.SetUnencryptedHTTP2(true)
 	var backlogs sync.Map // by server address
 	dial := func(ctx context.Context, protocol byte, addr string) (patientConn, error) {
-		conn, err := d.dial(ctx, protocol, addr)
-		b, _ := backlogs.LoadOrStore(addr, &backlog{created: time.Now()})
-		return patientConn{conn, b.(*backlog)}, err
+		v, _ := backlogs.LoadOrStore(addr, &backlog{created: time.Now()})
+		b := v.(*backlog)
+		conn, err := d.dial(ctx, protocol, addr, dialTimeout+b.remaining())
+		return patientConn{conn, b}, err
 	}
-	return &protocols{
+	p := &protocols{
 		credentials: c, closeFrames: cancel,
 		frames: mux.NewClient(ctx, func(ctx context.Context, addr string) (net.Conn, error) { return dial(ctx, portMux, addr) }),
 		http2: &http.Transport{
@@ -145,6 +150,9 @@ func newProtocols(ctx context.Context, d Dialer, c trust.Credentials) *protocols
 			},
 		},
 	}
+	p.uploads = p.http2.Clone()
+	p.uploads.IdleConnTimeout = time.Minute // a server's connections are limited
+	return p
 }
 
 // sendHTTP2 sends a request over HTTP/2. If the request is canceled before it has a
@@ -152,7 +160,11 @@ func newProtocols(ctx context.Context, d Dialer, c trust.Credentials) *protocols
 func (p *protocols) sendHTTP2(req *http.Request) (*http.Response, error) {
 	var connected atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
-	resp, err := p.http2.RoundTrip(req.WithContext(httptrace.WithClientTrace(req.Context(), trace)))
+	t := p.http2
+	if isStream(req) {
+		t = p.uploads
+	}
+	resp, err := t.RoundTrip(req.WithContext(httptrace.WithClientTrace(req.Context(), trace)))
 	if errors.Is(err, context.Canceled) && !connected.Load() {
 		err = dialError(err)
 	}

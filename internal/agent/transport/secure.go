@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"time"
 
 	"praetor/internal/agent/trust"
 	"praetor/internal/lib/network"
@@ -33,8 +34,8 @@ func (d Dialer) credentials() (c trust.Credentials) {
 
 // dial connects to a server's port. All its errors are dial errors, because no request
 // has been sent yet.
-func (d Dialer) dial(ctx context.Context, protocol byte, addr string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+func (d Dialer) dial(ctx context.Context, protocol byte, addr string, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	raw, err := d.Network.DialContext(ctx, "tcp", addr)
 	if err != nil {

@@ -154,7 +154,10 @@ func TestQueueingDelayAfterLargeTransferBreaksNoConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newLinkedServer(t, false, serveSizes)
 		s.transfer(t, "GET", "/v1/kv/large", 0, 700_000)
-		s.net.AddRule(memnet.Rule{To: nearAddr, Delay: 20 * time.Second})
+		s.net.AddRule(memnet.Rule{To: nearAddr, Delay: 15 * time.Second})
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		wg.Go(func() { s.transfer(t, "PUT", "/v1/kv/large", mux.MaxBody+1, 4) }) // needs a new connection
 		s.transfer(t, "PUT", "/v1/kv/small", 1, 4)
 	})
 }
