@@ -55,24 +55,18 @@ func UserEvent(u swim.UserEvent) api.UserEvent {
 // node's name must match, and so must the name of one service. If there is a tag
 // filter, one of that service's tags must match as well.
 func MatchesNode(e api.UserEvent, node string, services []*catalog.Service) bool {
-	if !matches(e.NodeFilter, node) {
-		return false
+	if onNode := matcher(e.NodeFilter)(node); !onNode || e.ServiceFilter == "" {
+		return onNode
 	}
-	if e.ServiceFilter == "" {
-		return true
-	}
+	isService, isTag := matcher(e.ServiceFilter), matcher(e.TagFilter)
 	return slices.ContainsFunc(services, func(s *catalog.Service) bool {
-		return matches(e.ServiceFilter, s.Service) && (e.TagFilter == "" ||
-			slices.ContainsFunc(s.Tags, func(tag string) bool { return matches(e.TagFilter, tag) }))
+		return isService(s.Service) && (e.TagFilter == "" || slices.ContainsFunc(s.Tags, isTag))
 	})
 }
 
-// matches reports whether filter is empty or is a regular expression that matches part
-// of s. An invalid expression matches nothing.
-func matches(filter, s string) bool {
-	if filter == "" {
-		return true
-	}
+// matcher returns a function that reports whether the regular expression filter matches
+// part of a string. An invalid expression matches nothing.
+func matcher(filter string) func(string) bool {
 	re, err := pattern.Compile(filter)
-	return err == nil && re.MatchString(s)
+	return func(s string) bool { return err == nil && re.MatchString(s) }
 }
