@@ -105,7 +105,7 @@ func groupNumber(name string) (n int, ok bool) {
 // expand replaces each ${NAME} in s by the value of NAME. "$${" becomes "${".
 func expand(s string, value func(name string) (string, error)) (string, error) {
 	var b strings.Builder
-	for {
+	for inserted := 0; ; {
 		before, rest, found := strings.Cut(s, "${")
 		b.WriteString(before)
 		if !found {
@@ -124,8 +124,9 @@ func expand(s string, value func(name string) (string, error)) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if b.Len() <= MaxName { // a longer result matches nothing anyway
+		if inserted <= MaxName { // more would cost memory, and cannot be part of a name or tag
 			b.WriteString(text)
+			inserted += len(text)
 		}
 		s = after
 	}

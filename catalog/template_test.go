@@ -14,7 +14,8 @@ func TestResolveRejectsNameOverLimit(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := txn.Commit()
-	if q, _, err := s.Resolve(strings.Repeat("n", MaxName), nil); err != nil || len(q.Service.Service) != MaxName/12*MaxName {
+	// The expansion stops once it is too long to be any service's name.
+	if q, _, err := s.Resolve(strings.Repeat("n", MaxName), nil); err != nil || len(q.Service.Service) != 2*MaxName {
 		t.Errorf("Resolve(name of MaxName bytes): wrong result, error %v", err)
 	}
 	if _, _, err := s.Resolve(strings.Repeat("n", MaxName+1), nil); !errors.Is(err, ErrNoQuery) {
