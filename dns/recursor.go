@@ -79,6 +79,8 @@ func (l *lookup) forward(giveUp <-chan struct{}, q *dns.Msg, transport Transport
 		return nil
 	}
 	if l.turn != nil {
+		s.waitingTCP.Add(1)
+		defer s.waitingTCP.Add(-1)
 		<-l.turn
 		defer func() { l.turn <- struct{}{} }()
 	}

@@ -56,6 +56,7 @@ type Server struct {
 
 	queries, conns atomic.Int64 // in progress; see admit
 	waiting        atomic.Int64 // queries that wait for recursors
+	waitingTCP     atomic.Int64 // those among them that hold a connection
 	recursors      sync.Map     // of *recursor, by address
 	offers         offerSet     // TCP retries offered to UDP clients
 	// Statistics; see Shed, Times and PTRTimes.
@@ -81,8 +82,8 @@ func (s *Server) newWorker(transport Transport) *worker {
 
 // admit increments count unless that would exceed the limit. Each query that waits for
 // recursors raises the limit by one, so that it displaces no other query or connection.
-func (s *Server) admit(count *atomic.Int64, limit int) bool {
-	if count.Add(1) <= int64(limit)+s.waiting.Load() {
+func (s *Server) admit(count, waiting *atomic.Int64, limit int) bool {
+	if count.Add(1) <= int64(limit)+waiting.Load() {
 		return true
 	}
 	count.Add(-1)

@@ -32,7 +32,7 @@ func (s *Server) serveTCP(l net.Listener) {
 			if !slowlock.Sleep(s.draining, acceptBackoff) {
 				return
 			}
-		case !s.admit(&s.conns, s.limits.Connections):
+		case !s.admit(&s.conns, &s.waitingTCP, s.limits.Connections):
 			conn.Close()
 		default:
 			s.serving.Go(func() {

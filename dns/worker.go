@@ -65,7 +65,7 @@ func (w *worker) respond(message []byte, from netip.Addr, buf []byte) (reply []b
 // handleQuery returns the reply to q, within the server's Limits.
 func (w *worker) handleQuery(h *Handler, q *dns.Msg, from netip.Addr) *dns.Msg {
 	s := w.server
-	if !s.admit(&s.queries, s.limits.Queries) {
+	if !s.admit(&s.queries, &s.waiting, s.limits.Queries) {
 		return h.failureReply(q, errOverloaded)
 	}
 	defer s.queries.Add(-1)

@@ -7,7 +7,7 @@ package limit
 //	reserved        100, for the log, snapshots, links to servers and checks
 //	the remainder   HTTP             1/2 on a server, 3/4 on a client agent
 //	                the server port  1/4
-//	                DNS over TCP     1/8
+//	                DNS over TCP     1/8, and as much again for queries to recursors
 //	                gossip over TCP  1/16 for each pool
 //
 // The Go runtime has already raised the soft limit to the hard limit.
