@@ -149,7 +149,7 @@ func deleteRow[R aclRow](a *API) handler {
 
 func (a *API) deleteACLRow(c *call, r acl.Row) (any, error) {
 	_, err := a.cfg.Access.Write(c.r.Context(), acl.Command{Op: acl.OpDelete, Delete: []acl.Ref{acl.RefOf(r)}})
-	return responseForWrite(true, err)
+	return true, err
 }
 
 // putACLRow stores a row and returns the stored version. It warns the client if one ACL

@@ -46,7 +46,7 @@ func (a *API) aclExplain(c *call) (any, error) {
 	}
 	req, err := acl.ParseRequest(c.params.text("resource"), c.params.text("access"), c.params.text("name"))
 	if err != nil {
-		return nil, Invalidf("%v", err)
+		return nil, invalid(err)
 	}
 	decision := caller.Decide(req)
 	if e.Question, e.Allow, e.Reason = req.String(), &decision.Allow, decision.Reason(); !decision.Allow {
@@ -78,7 +78,7 @@ func (a *API) aclAuthorize(c *call) (any, error) {
 	for i, item := range list {
 		q, err := acl.ParseRequest(item.Resource, item.Access, item.Segment)
 		if err != nil && item.Resource != "intention" { // Consul's UI also queries service mesh permissions
-			return nil, Invalidf("%v", err)
+			return nil, invalid(err)
 		}
 		list[i].Allow = err == nil && c.caller.May(q)
 	}

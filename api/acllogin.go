@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -165,7 +166,7 @@ func (a *API) aclLogin(c *call) (any, error) {
 	}
 	defer a.logins.active.Add(-1)
 	if a.logins.active.Add(1) > maxConcurrentLogins {
-		return nil, &Error{kindBusy, "Too many concurrent logins, try again later"}
+		return nil, &Error{http.StatusTooManyRequests, "Too many concurrent logins, try again later"}
 	}
 	if err := a.cfg.Access.CatchUp(c.r.Context()); err != nil {
 		return nil, err

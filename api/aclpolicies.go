@@ -78,10 +78,7 @@ func templateList(*call) (any, error) {
 
 func templateGet(c *call) (any, error) {
 	t, err := acl.FindTemplate(c.pathArg)
-	if err != nil {
-		return nil, Invalidf("%v", err)
-	}
-	return t, nil
+	return t, invalid(err)
 }
 
 // templatePreview returns the policy that a template expands to.
@@ -92,11 +89,11 @@ func templatePreview(c *call) (any, error) {
 	}
 	t, err := acl.FindTemplate(c.pathArg)
 	if err != nil {
-		return nil, Invalidf("%v", err)
+		return nil, invalid(err)
 	}
 	rules, err := t.Render(vars.Name)
 	if err != nil {
-		return nil, Invalidf("%v", err)
+		return nil, invalid(err)
 	}
 	sum := sha256.Sum256([]byte(rules))
 	id := entropy.UUID([16]byte(sum[:]))

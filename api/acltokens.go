@@ -244,7 +244,7 @@ func (a *API) agentTokenSet(c *call) (any, error) {
 	}
 	secret := strings.TrimSpace(body.Token)
 	if err := access.CheckSecret(secret); err != nil {
-		return nil, Invalidf("%v", err)
+		return nil, invalid(err)
 	}
 	if a.cfg.Access.Tokens.Persist == nil {
 		c.warn("this token will be lost when the agent stops; set acl.enable_token_persistence to persist it")

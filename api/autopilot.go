@@ -54,13 +54,13 @@ func (a *API) autopilotSet(c *call) (any, error) {
 		c.warn("MaxTrailingLogs of 0 would make every server unhealthy; using the default instead")
 	}
 	if err := config.Validate(); err != nil {
-		return nil, Invalidf("%v", err)
+		return nil, invalid(err)
 	}
 	cmd := state.SetAutopilotCommand(config)
 	if c.params.has("cas") {
 		cmd = state.CASAutopilotCommand(config, c.params.number("cas"))
 	}
-	return responseForWrite(a.write(c, cmd))
+	return a.write(c, cmd)
 }
 
 // autopilotHealth returns the health of the servers. The status is 429 if any server is

@@ -49,7 +49,7 @@ func (a *API) catalogRegister(c *call) (any, error) {
 	if reg.Service != nil || len(reg.Checks) > 0 {
 		a.warnIfAgentOwned(c, reg.Node.Node, "it will remove entries that are registered only in the catalog")
 	}
-	return responseForWrite(a.write(c, state.RegisterCommand(reg)))
+	return a.write(c, state.RegisterCommand(reg))
 }
 
 // warnIfAgentOwned adds a warning if a live agent owns the node's entries, because that
@@ -79,7 +79,7 @@ func (a *API) catalogDeregister(c *call) (any, error) {
 		return nil, err
 	}
 	a.warnIfAgentOwned(c, body.Node, "it will restore entries that are removed only from the catalog")
-	return responseForWrite(a.write(c, state.DeregisterCommand(d)))
+	return a.write(c, state.DeregisterCommand(d))
 }
 
 func (a *API) catalogNodes(c *call) (any, error) {

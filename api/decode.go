@@ -42,8 +42,7 @@ func unmarshal(b []byte, v json.Unmarshaler) error {
 		b = text
 	}
 	if err := json.Unmarshal(b, v); err != nil {
-		var syntax *json.SyntaxError
-		if errors.As(err, &syntax) {
+		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 			return Invalidf("Request decode failed at byte %d: %v", syntax.Offset, err)
 		}
 		return Invalidf("Request decode failed: %v", err)

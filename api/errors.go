@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,22 +12,10 @@ import (
 	"praetor/internal/state"
 )
 
-// errorKind classifies an Error and determines its HTTP status code.
-type errorKind uint8
-
-const (
-	kindInvalid  errorKind = iota // the request is invalid, and retrying will not help
-	kindMissing                   // the request names something that does not exist
-	kindDisabled                  // the request uses a disabled feature
-	kindTooLarge                  // the request body is too large
-	kindBusy                      // there are too many concurrent requests
-	kindConflict                  // a concurrent write invalidated the request
-)
-
 // Error is an error that the client can correct. Its message becomes the response body.
 type Error struct {
-	kind errorKind
-	text string
+	status int
+	text   string
 }
 
 func (e *Error) Error() string { return e.text }
@@ -34,38 +23,33 @@ func (e *Error) Error() string { return e.text }
 // Invalidf returns an error with status 400: the request is invalid and should not be
 // retried unchanged. The message should say what was expected.
 func Invalidf(format string, args ...any) error {
-	return &Error{kindInvalid, fmt.Sprintf(format, args...)}
+	return &Error{http.StatusBadRequest, fmt.Sprintf(format, args...)}
+}
+
+// invalid gives err the status 400. It returns nil if err is nil.
+func invalid(err error) error {
+	if err == nil {
+		return nil
+	}
+	return Invalidf("%v", err)
 }
 
 // NotFoundf returns an error with status 404: the requested object does not exist.
 func NotFoundf(format string, args ...any) error {
-	return &Error{kindMissing, fmt.Sprintf(format, args...)}
+	return &Error{http.StatusNotFound, fmt.Sprintf(format, args...)}
 }
 
 func tooLargef(format string, args ...any) error {
-	return &Error{kindTooLarge, fmt.Sprintf(format, args...)}
+	return &Error{http.StatusRequestEntityTooLarge, fmt.Sprintf(format, args...)}
 }
 
 // statusOf returns the HTTP status code for err. An unrecognized error is a failure of
 // the agent or the cluster and maps to 500, which tells Consul clients to retry.
 func statusOf(err error) int {
-	var e *Error
+	if e, ok := errors.AsType[*Error](err); ok {
+		return cmp.Or(e.status, http.StatusBadRequest)
+	}
 	switch {
-	case errors.As(err, &e):
-		switch e.kind {
-		case kindInvalid:
-			return http.StatusBadRequest
-		case kindMissing:
-			return http.StatusNotFound
-		case kindDisabled:
-			return http.StatusUnauthorized // as in Consul
-		case kindTooLarge:
-			return http.StatusRequestEntityTooLarge
-		case kindConflict:
-			return http.StatusConflict
-		case kindBusy:
-			return http.StatusTooManyRequests
-		}
 	case acl.IsForbidden(err), errors.Is(err, access.ErrUnresolved):
 		return http.StatusForbidden
 	case errors.Is(err, state.ErrBusy):
@@ -80,7 +64,7 @@ func statusOf(err error) int {
 }
 
 // errTooManyWaiting rejects a blocking query that would exceed Config.MaxWaiting.
-var errTooManyWaiting = &Error{kindBusy, "Too many blocking queries are waiting on this agent, try again later"}
+var errTooManyWaiting = &Error{http.StatusTooManyRequests, "Too many blocking queries are waiting on this agent, try again later"}
 
 // errNoPathToDatacenter is returned for an unknown ?dc=. Its status is 500, as in
 // Consul.
@@ -120,8 +104,8 @@ var unsupportedPaths = []struct{ prefix, feature string }{
 }
 
 // errACLDisabled is returned for ACL paths when ACLs are disabled. Clients recognize
-// its status and message and continue without tokens.
-var errACLDisabled = &Error{kindDisabled, "ACL support disabled"}
+// its status and message, which are Consul's, and continue without tokens.
+var errACLDisabled = &Error{http.StatusUnauthorized, "ACL support disabled"}
 
 // noRouteError returns the error for a path that has no route.
 func noRouteError(path string) error {

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -119,7 +120,7 @@ func (a *API) writeHistory(c *call, isPrefix bool, cmd []byte) (any, error) {
 	if err := checkHistoryKey(c, isPrefix); err != nil {
 		return nil, err
 	}
-	return responseForWrite(a.write(c, cmd))
+	return a.write(c, cmd)
 }
 
 // historyRevert restores a key, or all keys under a prefix, to their state at ?to. The
@@ -172,20 +173,20 @@ func planRevert(v *state.View, r state.Revert) ([]state.RevertChange, error) {
 	case err != nil && slices.ContainsFunc(newest.Truncated, partIsLost):
 		return nil, Invalidf("%v. Revert the other subfolders or keys one by one", err)
 	case err != nil:
-		return nil, Invalidf("%v", err)
+		return nil, invalid(err)
 	case r.CAS != 0 && len(newest.Versions) > 0 && newest.Versions[0].Index > r.CAS:
 		return nil, revertConflict(fmt.Sprintf(" (%q at index %d)", newest.Versions[0].Key, newest.Versions[0].Index))
 	case r.CAS != 0 && index > r.CAS: // a backup was restored
 		return nil, revertConflict("")
 	case locked != nil:
-		return nil, &Error{kindConflict, fmt.Sprintf("Nothing was reverted because a session holds the lock on %q: "+
+		return nil, &Error{http.StatusConflict, fmt.Sprintf("Nothing was reverted because a session holds the lock on %q: "+
 			"revert the other subfolders or keys one by one, or wait until the lock is released", locked.Key)}
 	}
 	return changes, nil
 }
 
 func revertConflict(detail string) error {
-	return &Error{kindConflict, "Nothing was reverted because a key has changed in the meantime" + detail + ": review the history and try again"}
+	return &Error{http.StatusConflict, "Nothing was reverted because a key has changed in the meantime" + detail + ": review the history and try again"}
 }
 
 func toRevertChange(v *state.View, change state.RevertChange) apitypes.RevertChange {

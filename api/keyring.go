@@ -29,11 +29,7 @@ func (a *API) keyringRoutes() []route {
 }
 
 func (a *API) keyringList(c *call) (any, error) {
-	rings, err := a.runKeyringOp(c, keyring.Request{Op: keyring.List})
-	if err != nil {
-		return nil, err
-	}
-	return rings, nil
+	return a.runKeyringOp(c, keyring.Request{Op: keyring.List})
 }
 
 // keyringBody is the body of a request that changes keys.

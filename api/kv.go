@@ -88,13 +88,13 @@ func (a *API) kvPut(c *call) (any, error) {
 		return nil, err
 	}
 	if err := cmd.Validate(); err != nil {
-		return nil, Invalidf("%v", err)
+		return nil, invalid(err)
 	}
 	res, err := a.submit(c, state.KVCommand(cmd))
 	if err == nil && res.Err != "" {
 		err = errors.New(res.Err) // the session does not exist: 500, as in Consul
 	}
-	return responseForWrite(res.OK, err)
+	return res.OK, err
 }
 
 // setCondition makes cmd conditional on the key's index or lock if the query contains
@@ -147,7 +147,7 @@ func (a *API) kvDelete(c *call) (any, error) {
 			return nil, err
 		}
 	}
-	return responseForWrite(a.write(c, state.KVCommand(cmd)))
+	return a.write(c, state.KVCommand(cmd))
 }
 
 // checkKey rejects a key that the store would reject.
@@ -155,19 +155,7 @@ func checkKey(key string) error {
 	if key == "" {
 		return Invalidf("Missing key name: the path is /v1/kv/KEY")
 	}
-	if err := kv.ValidateKey(key); err != nil {
-		return Invalidf("%v", err)
-	}
-	return nil
-}
-
-// responseForWrite converts the result of a write to a handler result. The response
-// body is ok, which is false if the write's condition did not hold.
-func responseForWrite(ok bool, err error) (any, error) {
-	if err != nil {
-		return nil, err
-	}
-	return ok, nil
+	return invalid(kv.ValidateKey(key))
 }
 
 // changesResponse is the response to ?changes. It lists the changes under a prefix

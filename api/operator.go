@@ -87,10 +87,7 @@ func (a *API) raftRemovePeer(c *call) (any, error) {
 
 // raftTransfer transfers leadership and returns once another server is the leader.
 func (a *API) raftTransfer(c *call) (any, error) {
-	if err := a.cfg.Store.Transfer(c.r.Context(), c.params.text("id")); err != nil {
-		return nil, err
-	}
-	return TransferResult{Success: true}, nil
+	return TransferResult{Success: true}, a.cfg.Store.Transfer(c.r.Context(), c.params.text("id"))
 }
 
 // meshKinds are the kinds of services in a service mesh. Praetor stores them

@@ -207,7 +207,7 @@ func (a *API) resolveQuery(c *call, name string) (*catalog.Query, *state.View, e
 		a.setReadHeaders(c, index) // some clients need the headers even on a 404
 		return nil, nil, cmp.Or(state.ConfirmAbsence(a.cfg.Store), errNoQuery)
 	case err != nil:
-		return nil, nil, Invalidf("%v", err)
+		return nil, nil, invalid(err)
 	}
 	a.setReadHeaders(c, index)
 	return q, v, nil
@@ -333,10 +333,8 @@ func checkQuery(q *catalog.Query) error {
 		return Invalidf("Bad Token %q: this is the placeholder for a redacted token; provide the actual token", redacted)
 	}
 	if err := q.Validate(); err != nil { // limits the length of the regular expression
-		return Invalidf("%v", err)
+		return invalid(err)
 	}
-	if _, err := catalog.CompileRegexp(q.Template.Regexp); err != nil {
-		return Invalidf("%v", err)
-	}
-	return nil
+	_, err := catalog.CompileRegexp(q.Template.Regexp)
+	return invalid(err)
 }

@@ -38,7 +38,7 @@ func (a *API) SetRates(r Rates) {
 
 // errRateLimited rejects a request that exceeds the limit. The message matches
 // Consul's.
-var errRateLimited = &Error{kindBusy, "rate limit exceeded, try again later or against a different server"}
+var errRateLimited = &Error{http.StatusTooManyRequests, "rate limit exceeded, try again later or against a different server"}
 
 // admit returns an error if a request is over the limit.
 func (l *rateLimiter) admit(method string, now func() time.Time) error {

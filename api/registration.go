@@ -64,10 +64,7 @@ func toRegistration(r *CatalogRegistration, datacenter string, warn func(string)
 		reg.Checks = append(reg.Checks, catalog.Check(c))
 	}
 	reg = reg.Normalize()
-	if err := reg.Validate(); err != nil {
-		return reg, Invalidf("%v", err)
-	}
-	return reg, nil
+	return reg, invalid(reg.Validate())
 }
 
 // validateServiceDefinition rejects a definition that no agent would accept. The agent

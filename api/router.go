@@ -7,8 +7,8 @@ import (
 )
 
 // A handler serves one request. The returned value becomes the response body (see
-// (*call).respond). An error is sent as its message, with the status code from
-// statusOf.
+// (*call).respond). If there is an error, the value is ignored, and the error is sent as
+// its message, with the status code from statusOf.
 type handler func(*call) (any, error)
 
 // method describes one HTTP method of a route.

@@ -169,7 +169,7 @@ func (a *API) sessionCreate(c *call) (any, error) {
 	}
 	cmd := kv.Command{Op: kv.OpSessionCreate, Create: session}
 	if err := cmd.Validate(); err != nil {
-		return nil, Invalidf("%v", err)
+		return nil, invalid(err)
 	}
 	res, err := a.submit(c, state.KVCommand(cmd))
 	if err != nil {
@@ -274,9 +274,9 @@ func (a *API) sessionDestroy(c *call) (any, error) {
 	}
 	cmd := kv.Command{Op: kv.OpSessionDestroy, Session: id}
 	if err := cmd.Validate(); err != nil {
-		return nil, Invalidf("%v", err)
+		return nil, invalid(err)
 	}
-	return responseForWrite(a.write(c, state.KVCommand(cmd)))
+	return a.write(c, state.KVCommand(cmd))
 }
 
 // sessionRenew resets a session's TTL and returns the session.

@@ -166,11 +166,7 @@ func (a *API) parseOperations(c *call) ([]state.Operation, error) {
 	ops := make([]state.Operation, len(list))
 	for i := range list {
 		if ops[i], err = a.parseOperation(&list[i], c.warn); err != nil {
-			var apiErr *Error
-			if errors.As(err, &apiErr) {
-				err = &Error{apiErr.kind, fmt.Sprintf("Operation %d: %s", i, apiErr.text)}
-			}
-			return nil, err
+			return nil, &Error{statusOf(err), fmt.Sprintf("Operation %d: %v", i, err)}
 		}
 	}
 	return ops, nil
@@ -220,11 +216,8 @@ func (k *txnKV) toOperation(maxValue int) (state.Operation, error) {
 		return op, Invalidf("Must provide key: the field KV.Key is missing or empty")
 	case len(k.Value) > maxValue:
 		return op, tooLargef("Value for key %.100q is too large (%d > %d bytes)", k.Key, len(k.Value), maxValue)
-	}
-	if !isTree {
-		if err := kv.ValidateKey(k.Key); err != nil {
-			return op, Invalidf("%v", err)
-		}
+	case !isTree:
+		return op, invalid(kv.ValidateKey(k.Key))
 	}
 	return op, nil
 }
