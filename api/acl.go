@@ -205,17 +205,9 @@ func (a *API) newID() string {
 	return entropy.UUID([16]byte(seed[:]))
 }
 
-// aclBody decodes a request body into dst with apitypes.DecodeFields.
-type aclBody struct {
-	dst         any
-	extraFields apitypes.Fields
-}
-
-// UnmarshalJSON accepts the same field spellings as Consul. It ignores the hash and
-// indexes, which clients send back when they update a row that they have read.
-func (body *aclBody) UnmarshalJSON(b []byte) error {
-	return apitypes.DecodeFields(b, body.dst, body.extraFields, apitypes.Fields{"Hash": nil, "CreateIndex": nil, "ModifyIndex": nil})
-}
+// stampFields ignores the hash and indexes, which clients send back when they update a row
+// that they have read.
+var stampFields = apitypes.Fields{"Hash": nil, "CreateIndex": nil, "ModifyIndex": nil}
 
 // maxIdentities limits each list of identities or templated policies of a token or role.
 const maxIdentities = 1 << 16

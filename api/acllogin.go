@@ -53,7 +53,7 @@ func (a *API) authMethodList(c *call) (any, error) {
 
 func (a *API) authMethodPut(c *call) (any, error) {
 	m, ttl, op := new(acl.AuthMethod), Duration(0), acl.OpCreate
-	if err := c.decode(&aclBody{m, apitypes.Fields{"MaxTokenTTL": &ttl, "NamespaceRules": apitypes.Unsupported}}); err != nil {
+	if err := c.decode(into(m, stampFields, apitypes.Fields{"MaxTokenTTL": &ttl, "NamespaceRules": apitypes.Unsupported})); err != nil {
 		return nil, err
 	}
 	if c.pathArg != "" {
@@ -92,7 +92,7 @@ func (a *API) bindingList(c *call) (any, error) {
 // bindingPut validates a binding rule against example claims and stores it.
 func (a *API) bindingPut(c *call) (any, error) {
 	b, s := new(acl.BindingRule), a.cfg.Store.View().ACL
-	if err := c.decode(&aclBody{dst: b}); err != nil {
+	if err := c.decode(into(b, stampFields)); err != nil {
 		return nil, err
 	}
 	if old := acl.Get[*acl.BindingRule](s, c.pathArg, nil); old != nil {
@@ -161,7 +161,7 @@ func (a *API) aclLogin(c *call) (any, error) {
 		Meta                    map[string]string
 	}
 	data, err := c.body(maxLoginBodyBytes)
-	if err = cmp.Or(err, unmarshal(data, &aclBody{dst: &body})); err != nil {
+	if err = cmp.Or(err, unmarshal(data, into(&body, stampFields))); err != nil {
 		return nil, err
 	}
 	defer a.logins.active.Add(-1)

@@ -27,7 +27,7 @@ func (a *API) policyList(c *call) (any, error) {
 
 func (a *API) policyPut(c *call) (any, error) {
 	p := new(acl.Policy)
-	if err := c.decode(&aclBody{p, apitypes.Fields{"Syntax": nil}}); err != nil {
+	if err := c.decode(into(p, stampFields, apitypes.Fields{"Syntax": nil})); err != nil {
 		return nil, err
 	}
 	// A newer server may accept syntax that this one does not. Keep rules that fail to
@@ -62,7 +62,7 @@ func (a *API) roleList(c *call) (any, error) {
 
 func (a *API) rolePut(c *call) (any, error) {
 	r := new(acl.Role)
-	if err := c.decode(&aclBody{r, grantFields(&r.Grants)}); err != nil {
+	if err := c.decode(into(r, stampFields, grantFields(&r.Grants))); err != nil {
 		return nil, err
 	}
 	return a.putWithID(c, r, &r.ID)
@@ -84,7 +84,7 @@ func templateGet(c *call) (any, error) {
 // templatePreview returns the policy that a template expands to.
 func templatePreview(c *call) (any, error) {
 	var vars acl.Variables
-	if err := c.decodeOptional(&aclBody{dst: &vars}); err != nil {
+	if err := c.decodeOptional(into(&vars, stampFields)); err != nil {
 		return nil, err
 	}
 	t, err := acl.FindTemplate(c.pathArg)

@@ -26,7 +26,7 @@ var (
 // aclBootstrap creates and returns the initial management token. It succeeds only once.
 func (a *API) aclBootstrap(c *call) (any, error) {
 	var body struct{ BootstrapSecret string }
-	if err := c.decodeOptional(&aclBody{dst: &body}); err != nil {
+	if err := c.decodeOptional(into(&body, stampFields)); err != nil {
 		return nil, err
 	}
 	t := acl.NewManagementToken(a.newID(), cmp.Or(body.BootstrapSecret, a.newID()), "Bootstrap Token (Global Management)", a.cfg.Now())
@@ -157,8 +157,8 @@ func (a *API) expandToken(c *call, s *acl.State, t *acl.Token) expandedToken {
 // tokenPut creates, replaces or clones a token.
 func (a *API) tokenPut(c *call) (any, error) {
 	t, ttl := new(acl.Token), Duration(0)
-	body := &aclBody{t, grantFields(&t.Grants)}
-	body.extraFields["ExpirationTTL"], body.extraFields["AuthMethodNamespace"], body.extraFields["CreateTime"] = &ttl, apitypes.Unsupported, nil
+	body := into(t, stampFields, grantFields(&t.Grants),
+		apitypes.Fields{"ExpirationTTL": &ttl, "AuthMethodNamespace": apitypes.Unsupported, "CreateTime": nil})
 	accessor, clone := strings.CutSuffix(c.pathArg, "/clone")
 	decode := c.decode
 	if clone {
@@ -239,7 +239,7 @@ func (a *API) agentTokenSet(c *call) (any, error) {
 		return nil, NotFoundf("Token type is unknown: expected default, agent, dns, agent_recovery, replication or %s", access.ServiceRegistration)
 	}
 	var body struct{ Token string }
-	if err := c.decode(&aclBody{dst: &body}); err != nil {
+	if err := c.decode(into(&body, stampFields)); err != nil {
 		return nil, err
 	}
 	secret := strings.TrimSpace(body.Token)

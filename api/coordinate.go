@@ -100,8 +100,11 @@ func inSegment[T any](c *call, list []T) []T {
 
 // coordinateUpdate sets the coordinate of a node that has no agent.
 func (a *API) coordinateUpdate(c *call) (any, error) {
-	var body coordinateBody
-	if err := c.decode(&body); err != nil {
+	var body struct{ Node, Datacenter string }
+	var coord coordinate.Coordinate
+	var vec []float64 // unlike coord.Vec, it records the number of dimensions
+	fields := apitypes.Fields{"Coord": into(&coord, apitypes.Fields{"Vec": &vec}), "Segment": apitypes.Unsupported}
+	if err := c.decode(into(&body, fields)); err != nil {
 		return nil, err
 	}
 	if err := a.checkDatacenter(body.Datacenter); err != nil {
@@ -113,11 +116,10 @@ func (a *API) coordinateUpdate(c *call) (any, error) {
 	if err := c.caller.Require(acl.Node.Write(body.Node)); err != nil {
 		return nil, err
 	}
-	if len(body.Coord.vec) != coordinate.Dimensions {
-		return nil, Invalidf("Incompatible coordinate: Vec has %d dimensions, must have %d", len(body.Coord.vec), coordinate.Dimensions)
+	if len(vec) != coordinate.Dimensions {
+		return nil, Invalidf("Incompatible coordinate: Vec has %d dimensions, must have %d", len(vec), coordinate.Dimensions)
 	}
-	coord := body.Coord.Coordinate
-	copy(coord.Vec[:], body.Coord.vec)
+	copy(coord.Vec[:], vec)
 	if !coord.Valid() {
 		return nil, Invalidf("Invalid coordinate: Error must be between 0 and %v, Height must not be negative, and no component may exceed 100 s", coordinate.ErrorMax)
 	}
@@ -125,29 +127,6 @@ func (a *API) coordinateUpdate(c *call) (any, error) {
 		Op: catalog.OpUpdateCoordinates, Coordinates: []catalog.Coordinate{{Node: body.Node, Coord: coord}},
 	}))
 	return nil, err
-}
-
-// coordinateBody is the body of PUT /v1/coordinate/update.
-type coordinateBody struct {
-	Node, Datacenter string
-	Coord            coordinateFields
-}
-
-// coordinateFields is a coordinate whose number of dimensions has not been validated
-// yet.
-type coordinateFields struct {
-	coordinate.Coordinate
-	vec []float64
-}
-
-// UnmarshalJSON accepts the same field spellings as Consul.
-func (b *coordinateBody) UnmarshalJSON(data []byte) error {
-	return apitypes.DecodeFields(data, b, apitypes.Fields{"Segment": apitypes.Unsupported})
-}
-
-// UnmarshalJSON accepts the same field spellings as Consul.
-func (f *coordinateFields) UnmarshalJSON(data []byte) error {
-	return apitypes.DecodeFields(data, f, apitypes.Fields{"Vec": &f.vec})
 }
 
 // sortNear sorts list by each element's distance from the node in ?near. See

@@ -18,7 +18,7 @@ import (
 const maxJSONBytes = 1 << 20
 
 // decode decodes the request body into v, whose UnmarshalJSON method uses
-// apitypes.DecodeFields.
+// apitypes.DecodeFields. For a struct without such a method, see into.
 func (c *call) decode(v json.Unmarshaler) error {
 	b, err := c.body(maxJSONBytes)
 	if err != nil {
@@ -49,6 +49,19 @@ func unmarshal(b []byte, v json.Unmarshaler) error {
 	}
 	return nil
 }
+
+// An object decodes a JSON object into dst with apitypes.DecodeFields.
+type object struct {
+	dst   any
+	extra []apitypes.Fields
+}
+
+// into returns the decoder for an object that may have the fields of the struct that dst
+// points to, and those in extra.
+func into(dst any, extra ...apitypes.Fields) *object { return &object{dst, extra} }
+
+// UnmarshalJSON accepts the same field spellings as Consul.
+func (o *object) UnmarshalJSON(b []byte) error { return apitypes.DecodeFields(b, o.dst, o.extra...) }
 
 // strictList decodes a list of at most limit objects, which may have the fields of T and
 // those in extra.

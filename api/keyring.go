@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"praetor/internal/apitypes"
 	"praetor/internal/header"
 	"praetor/swim/keyring"
 )
@@ -35,17 +34,12 @@ func (a *API) keyringList(c *call) (any, error) {
 // keyringBody is the body of a request that changes keys.
 type keyringBody struct{ Key string }
 
-// UnmarshalJSON accepts the same field spellings as Consul.
-func (b *keyringBody) UnmarshalJSON(data []byte) error {
-	return apitypes.DecodeFields(data, b)
-}
-
 // keyringChange returns a handler that applies op to the key in the request body. The
 // response never contains the key.
 func (a *API) keyringChange(op keyring.Op) handler {
 	return func(c *call) (any, error) {
 		var body keyringBody
-		if err := c.decode(&body); err != nil {
+		if err := c.decode(into(&body)); err != nil {
 			return nil, err
 		}
 		key, err := keyring.ParseKey(body.Key)

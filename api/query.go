@@ -246,13 +246,10 @@ func queryOrigin(c *call) catalog.Asker {
 // QueryBody is the body of POST /v1/query and of PUT /v1/query/:id.
 type QueryBody catalog.Query
 
-// The parts of a QueryBody.
+// The parts of a QueryBody that need their own decoders.
 type (
-	queryServiceBody  catalog.ServiceQuery
 	queryFailoverBody catalog.QueryFailover
 	queryTargetBody   catalog.QueryTarget
-	queryTemplateBody catalog.QueryTemplate
-	queryDNSBody      catalog.QueryDNS
 )
 
 // redacted is the placeholder that Consul shows for a token that the client may not
@@ -262,21 +259,16 @@ const redacted = "<hidden>"
 // UnmarshalJSON accepts the same field spellings as Consul.
 func (q *QueryBody) UnmarshalJSON(b []byte) error {
 	var near string
+	service := into(&q.Service, apitypes.Fields{
+		"Failover": (*queryFailoverBody)(&q.Service.Failover),
+		"Connect":  apitypes.Unsupported, "SamenessGroup": apitypes.Unsupported, "Peer": apitypes.Unsupported,
+	})
 	err := apitypes.DecodeFields(b, q, apitypes.Fields{
-		"Template": (*queryTemplateBody)(&q.Template), "Service": (*queryServiceBody)(&q.Service),
-		"DNS": (*queryDNSBody)(&q.DNS), "CreateIndex": nil, "ModifyIndex": nil,
+		"Template": into(&q.Template), "Service": service, "DNS": into(&q.DNS), "CreateIndex": nil, "ModifyIndex": nil,
 		"Near": &near, // belongs in Service, but an example in Consul's docs put it here
 	})
 	q.Service.Near = cmp.Or(q.Service.Near, near)
 	return err
-}
-
-// UnmarshalJSON accepts the same field spellings as Consul.
-func (s *queryServiceBody) UnmarshalJSON(b []byte) error {
-	return apitypes.DecodeFields(b, s, apitypes.Fields{
-		"Failover": (*queryFailoverBody)(&s.Failover),
-		"Connect":  apitypes.Unsupported, "SamenessGroup": apitypes.Unsupported, "Peer": apitypes.Unsupported,
-	})
 }
 
 // UnmarshalJSON accepts the same field spellings as Consul.
@@ -293,16 +285,6 @@ func (f *queryFailoverBody) UnmarshalJSON(b []byte) error {
 // UnmarshalJSON accepts the same field spellings as Consul.
 func (t *queryTargetBody) UnmarshalJSON(b []byte) error {
 	return apitypes.DecodeFields(b, t, apitypes.Fields{"PeerName": &t.Peer})
-}
-
-// UnmarshalJSON accepts the same field spellings as Consul.
-func (t *queryTemplateBody) UnmarshalJSON(b []byte) error {
-	return apitypes.DecodeFields(b, t)
-}
-
-// UnmarshalJSON accepts the same field spellings as Consul.
-func (d *queryDNSBody) UnmarshalJSON(b []byte) error {
-	return apitypes.DecodeFields(b, d)
 }
 
 // decodeQuery decodes the query in the request body and checks that the caller may
