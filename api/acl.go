@@ -21,31 +21,31 @@ func (a *API) aclRoutes() []route {
 		return route{path: path, audience: anyone, methods: []method{{"GET", parameters, aclRead, getHandler}, {"PUT", "", aclWrite, putHandler}, {"DELETE", "", aclWrite, deleteHandler}}}
 	}
 	return []route{
-		{path: "/v1/acl/bootstrap", audience: anyone, methods: []method{{"PUT", "", public, a.inPrimary(a.aclBootstrap)}}},
-		{path: "/v1/acl/replication", audience: anyone, methods: []method{{"GET", "", public, a.aclReplication}}},
-		{path: "/v1/acl/explain", audience: anyone, local: true, crossDC: true, methods: []method{{"GET", "resource access name as", explainPermission, a.aclExplain}}},
+		{path: "/v1/acl/bootstrap", audience: anyone, methods: put("", public, a.inPrimary(a.aclBootstrap))},
+		{path: "/v1/acl/replication", audience: anyone, methods: get("", public, a.aclReplication)},
+		{path: "/v1/acl/explain", audience: anyone, local: true, crossDC: true, methods: get("resource access name as", explainPermission, a.aclExplain)},
 		{path: "/v1/internal/acl/authorize", audience: anyone, methods: []method{{"POST", "", anyToken, a.aclAuthorize}}},
-		{path: "/v1/agent/token/", audience: users, local: true, methods: []method{{"PUT", "", agentWrite, a.agentTokenSet}}},
+		{path: "/v1/agent/token/", audience: users, local: true, methods: put("", agentWrite, a.agentTokenSet)},
 
-		{path: "/v1/acl/tokens", audience: anyone, methods: []method{{"GET", "policy role authmethod servicename", aclRead, a.tokenList}}},
-		{path: "/v1/acl/token/self", audience: anyone, methods: []method{{"GET", "expanded", anyToken, a.tokenSelf}}},
+		{path: "/v1/acl/tokens", audience: anyone, methods: get("policy role authmethod servicename", aclRead, a.tokenList)},
+		{path: "/v1/acl/token/self", audience: anyone, methods: get("expanded", anyToken, a.tokenSelf)},
 		crudRoute("/v1/acl/token/", "expanded", a.tokenGet, a.tokenPut, a.tokenDelete),
 
-		{path: "/v1/acl/policies", audience: anyone, methods: []method{{"GET", "", aclRead, a.inReplicaOrPrimary(a.policyList)}}},
-		{path: "/v1/acl/policy/name/", audience: anyone, methods: []method{{"GET", "", aclRead, a.inReplicaOrPrimary(readRow(a, acl.GetByName, returnAsStored[*acl.Policy]))}}},
+		{path: "/v1/acl/policies", audience: anyone, methods: get("", aclRead, a.inReplicaOrPrimary(a.policyList))},
+		{path: "/v1/acl/policy/name/", audience: anyone, methods: get("", aclRead, a.inReplicaOrPrimary(readRow(a, acl.GetByName, returnAsStored[*acl.Policy])))},
 		crudRoute("/v1/acl/policy/", "", a.inReplicaOrPrimary(readRow(a, acl.Get, returnAsStored[*acl.Policy])), a.inPrimary(a.policyPut), a.inPrimary(deleteRow[*acl.Policy](a))),
 
-		{path: "/v1/acl/roles", audience: anyone, methods: []method{{"GET", "policy", aclRead, a.inReplicaOrPrimary(a.roleList)}}},
-		{path: "/v1/acl/role/name/", audience: anyone, methods: []method{{"GET", "", aclRead, a.inReplicaOrPrimary(readRow(a, acl.GetByName, withCurrentLinks))}}},
+		{path: "/v1/acl/roles", audience: anyone, methods: get("policy", aclRead, a.inReplicaOrPrimary(a.roleList))},
+		{path: "/v1/acl/role/name/", audience: anyone, methods: get("", aclRead, a.inReplicaOrPrimary(readRow(a, acl.GetByName, withCurrentLinks)))},
 		crudRoute("/v1/acl/role/", "", a.inReplicaOrPrimary(readRow(a, acl.Get, withCurrentLinks)), a.inPrimary(a.rolePut), a.inPrimary(deleteRow[*acl.Role](a))),
 
-		{path: "/v1/acl/templated-policies", audience: anyone, methods: []method{{"GET", "", aclRead, templateList}}},
-		{path: "/v1/acl/templated-policy/name/", audience: anyone, methods: []method{{"GET", "", aclRead, templateGet}}},
+		{path: "/v1/acl/templated-policies", audience: anyone, methods: get("", aclRead, templateList)},
+		{path: "/v1/acl/templated-policy/name/", audience: anyone, methods: get("", aclRead, templateGet)},
 		{path: "/v1/acl/templated-policy/preview/", audience: anyone, methods: []method{{"POST", "", aclRead, templatePreview}}},
 
-		{path: "/v1/acl/auth-methods", audience: anyone, methods: []method{{"GET", "", aclRead, a.authMethodList}}},
+		{path: "/v1/acl/auth-methods", audience: anyone, methods: get("", aclRead, a.authMethodList)},
 		crudRoute("/v1/acl/auth-method/", "", readRow(a, acl.Get, redactAuthMethod), a.authMethodPut, deleteRow[*acl.AuthMethod](a)),
-		{path: "/v1/acl/binding-rules", audience: anyone, methods: []method{{"GET", "authmethod", aclRead, a.bindingList}}},
+		{path: "/v1/acl/binding-rules", audience: anyone, methods: get("authmethod", aclRead, a.bindingList)},
 		crudRoute("/v1/acl/binding-rule/", "", readRow(a, acl.Get, returnAsStored[*acl.BindingRule]), a.bindingPut, deleteRow[*acl.BindingRule](a)),
 		{path: "/v1/acl/login", audience: anyone, methods: []method{{"POST", "", public, a.aclLogin}}},
 		{path: "/v1/acl/logout", audience: anyone, methods: []method{{"POST", "", &permission{text: "a token created by login"}, a.aclLogout}}},

@@ -13,17 +13,17 @@ import (
 // them locally.
 func (a *API) agentRoutes() []route {
 	return []route{
-		{path: "/v1/agent/self", audience: users, local: true, methods: []method{{"GET", "", agentRead, a.agentSelf}}},
-		{path: "/v1/agent/version", audience: users, local: true, methods: []method{{"GET", "", public, a.agentVersion}}},
-		{path: "/v1/agent/metrics", audience: users, local: true, methods: []method{{"GET", "format", agentRead, a.agentMetrics}}},
-		{path: "/v1/agent/metrics/stream", audience: users, local: true, methods: []method{{"GET", "", agentRead, a.agentMetricsStream}}},
-		{path: "/v1/agent/members", audience: users, local: true, methods: []method{{"GET", "filter segment wan", perNodeRead, a.agentMembers}}},
-		{path: "/v1/agent/join/", audience: users, local: true, methods: []method{{"PUT", "wan", agentWrite, a.agentJoin}}},
-		{path: "/v1/agent/leave", audience: users, local: true, methods: []method{{"PUT", "", agentWrite, a.agentLeave}}},
-		{path: "/v1/agent/leave-wan", audience: users, local: true, methods: []method{{"PUT", "", operatorWrite, a.agentLeaveWAN}}},
-		{path: "/v1/agent/force-leave/", audience: users, local: true, putDeletes: true, methods: []method{{"PUT", "prune wan", operatorOrUnclustered, a.agentForceLeave}}},
-		{path: "/v1/agent/reload", audience: users, local: true, methods: []method{{"PUT", "", agentWrite, a.agentReload}}},
-		{path: "/v1/agent/maintenance", audience: users, local: true, methods: []method{{"PUT", "enable reason", localNodeWrite, a.agentMaintenance}}},
+		{path: "/v1/agent/self", audience: users, local: true, methods: get("", agentRead, a.agentSelf)},
+		{path: "/v1/agent/version", audience: users, local: true, methods: get("", public, a.agentVersion)},
+		{path: "/v1/agent/metrics", audience: users, local: true, methods: get("format", agentRead, a.agentMetrics)},
+		{path: "/v1/agent/metrics/stream", audience: users, local: true, methods: get("", agentRead, a.agentMetricsStream)},
+		{path: "/v1/agent/members", audience: users, local: true, methods: get("filter segment wan", perNodeRead, a.agentMembers)},
+		{path: "/v1/agent/join/", audience: users, local: true, missing: noAddress, methods: put("wan", agentWrite, a.agentJoin)},
+		{path: "/v1/agent/leave", audience: users, local: true, methods: put("", agentWrite, a.agentLeave)},
+		{path: "/v1/agent/leave-wan", audience: users, local: true, methods: put("", operatorWrite, a.agentLeaveWAN)},
+		{path: "/v1/agent/force-leave/", audience: users, local: true, putDeletes: true, missing: noNode, methods: put("prune wan", operatorOrUnclustered, a.agentForceLeave)},
+		{path: "/v1/agent/reload", audience: users, local: true, methods: put("", agentWrite, a.agentReload)},
+		{path: "/v1/agent/maintenance", audience: users, local: true, methods: put("enable reason", localNodeWrite, a.agentMaintenance)},
 	}
 }
 
@@ -74,9 +74,6 @@ func (a *API) agentMembers(c *call) (any, error) {
 }
 
 func (a *API) agentJoin(c *call) (any, error) {
-	if c.pathArg == "" {
-		return nil, Invalidf("Missing address: the path is /v1/agent/join/ADDRESS")
-	}
 	return nil, a.cfg.Agent.Join(c.r.Context(), c.pathArg, c.params.flag("wan"))
 }
 
@@ -90,9 +87,6 @@ func (a *API) agentLeaveWAN(c *call) (any, error) {
 }
 
 func (a *API) agentForceLeave(c *call) (any, error) {
-	if c.pathArg == "" {
-		return nil, Invalidf("Missing node name: the path is /v1/agent/force-leave/NODE")
-	}
 	if c.params.flag("wan") && !strings.Contains(c.pathArg, ".") {
 		return nil, Invalidf("Missing datacenter: with ?wan, specify the node as NODE.DATACENTER")
 	}
@@ -149,8 +143,8 @@ func defaultMaintenanceReason(service string) string {
 // agentLogRoutes returns the routes for inspecting the agent's log and its host.
 func (a *API) agentLogRoutes() []route {
 	return []route{
-		{path: "/v1/agent/host", audience: users, local: true, methods: []method{{"GET", "", operatorRead, a.agentHost}}},
-		{path: "/v1/agent/monitor", audience: users, local: true, methods: []method{{"GET", "loglevel logjson recent", agentRead, a.agentMonitor}}},
+		{path: "/v1/agent/host", audience: users, local: true, methods: get("", operatorRead, a.agentHost)},
+		{path: "/v1/agent/monitor", audience: users, local: true, methods: get("loglevel logjson recent", agentRead, a.agentMonitor)},
 	}
 }
 

@@ -16,13 +16,13 @@ import (
 // agentServiceRoutes returns the routes for the services registered with this agent.
 func (a *API) agentServiceRoutes() []route {
 	return []route{
-		{path: "/v1/agent/services", audience: users, local: true, methods: []method{{"GET", "filter", perServiceRead, a.agentServices}}},
-		{path: "/v1/agent/service/", audience: users, local: true, methods: []method{{"GET", "hash", localServiceRead, a.agentService}}},
+		{path: "/v1/agent/services", audience: users, local: true, methods: get("filter", perServiceRead, a.agentServices)},
+		{path: "/v1/agent/service/", audience: users, local: true, methods: get("hash", localServiceRead, a.agentService)},
 		{path: "/v1/agent/service/register", audience: users, local: true,
-			methods: []method{{"PUT", "replace-existing-checks", newServiceWrite, a.agentServiceRegister}}},
-		{path: "/v1/agent/service/deregister/", audience: users, local: true, putDeletes: true, methods: []method{{"PUT", "", localServiceWrite, a.agentServiceDeregister}}},
-		{path: "/v1/agent/service/maintenance/", audience: users, local: true,
-			methods: []method{{"PUT", "enable reason", localServiceWrite, a.agentServiceMaintenance}}},
+			methods: put("replace-existing-checks", newServiceWrite, a.agentServiceRegister)},
+		{path: "/v1/agent/service/deregister/", audience: users, local: true, putDeletes: true, missing: noServiceID, methods: put("", localServiceWrite, a.agentServiceDeregister)},
+		{path: "/v1/agent/service/maintenance/", audience: users, local: true, missing: noServiceID,
+			methods: put("enable reason", localServiceWrite, a.agentServiceMaintenance)},
 	}
 }
 
@@ -91,9 +91,6 @@ func (a *API) agentServiceRegister(c *call) (any, error) {
 }
 
 func (a *API) agentServiceDeregister(c *call) (any, error) {
-	if c.pathArg == "" {
-		return nil, Invalidf("Missing service ID: the path is /v1/agent/service/deregister/ID")
-	}
 	// reauthorize fails for an unknown ID, but the ID may belong to a persisted service
 	// file that the agent cannot read. A caller with write permission on the node may
 	// delete that file.
@@ -104,9 +101,6 @@ func (a *API) agentServiceDeregister(c *call) (any, error) {
 }
 
 func (a *API) agentServiceMaintenance(c *call) (any, error) {
-	if c.pathArg == "" {
-		return nil, Invalidf("Missing service ID: the path is /v1/agent/service/maintenance/ID")
-	}
 	if err := a.reauthorize(c, "service"); err != nil {
 		return nil, err
 	}
@@ -116,13 +110,13 @@ func (a *API) agentServiceMaintenance(c *call) (any, error) {
 // agentCheckRoutes returns the routes for the checks registered with this agent.
 func (a *API) agentCheckRoutes() []route {
 	return []route{
-		{path: "/v1/agent/checks", audience: users, local: true, methods: []method{{"GET", "filter", perLocalCheckRead, a.agentChecks}}},
-		{path: "/v1/agent/check/register", audience: users, local: true, methods: []method{{"PUT", "", newCheckWrite, a.agentCheckRegister}}},
-		{path: "/v1/agent/check/deregister/", audience: users, local: true, putDeletes: true, methods: []method{{"PUT", "", localCheckWrite, a.agentCheckDeregister}}},
-		{path: "/v1/agent/check/pass/", audience: users, local: true, methods: []method{{"PUT", "note", localCheckWrite, a.agentCheckSetStatus(catalog.Passing)}}},
-		{path: "/v1/agent/check/warn/", audience: users, local: true, methods: []method{{"PUT", "note", localCheckWrite, a.agentCheckSetStatus(catalog.Warning)}}},
-		{path: "/v1/agent/check/fail/", audience: users, local: true, methods: []method{{"PUT", "note", localCheckWrite, a.agentCheckSetStatus(catalog.Critical)}}},
-		{path: "/v1/agent/check/update/", audience: users, local: true, methods: []method{{"PUT", "", localCheckWrite, a.agentCheckUpdate}}},
+		{path: "/v1/agent/checks", audience: users, local: true, methods: get("filter", perLocalCheckRead, a.agentChecks)},
+		{path: "/v1/agent/check/register", audience: users, local: true, methods: put("", newCheckWrite, a.agentCheckRegister)},
+		{path: "/v1/agent/check/deregister/", audience: users, local: true, putDeletes: true, missing: noCheckID, methods: put("", localCheckWrite, a.agentCheckDeregister)},
+		{path: "/v1/agent/check/pass/", audience: users, local: true, missing: noCheckID, methods: put("note", localCheckWrite, a.agentCheckSetStatus(catalog.Passing))},
+		{path: "/v1/agent/check/warn/", audience: users, local: true, missing: noCheckID, methods: put("note", localCheckWrite, a.agentCheckSetStatus(catalog.Warning))},
+		{path: "/v1/agent/check/fail/", audience: users, local: true, missing: noCheckID, methods: put("note", localCheckWrite, a.agentCheckSetStatus(catalog.Critical))},
+		{path: "/v1/agent/check/update/", audience: users, local: true, missing: noCheckID, methods: put("", localCheckWrite, a.agentCheckUpdate)},
 	}
 }
 
@@ -154,9 +148,6 @@ func (a *API) agentCheckRegister(c *call) (any, error) {
 }
 
 func (a *API) agentCheckDeregister(c *call) (any, error) {
-	if err := requireCheckID(c.pathArg); err != nil {
-		return nil, err
-	}
 	if err := a.reauthorize(c, "check"); err != nil {
 		return nil, err
 	}
@@ -167,9 +158,6 @@ func (a *API) agentCheckDeregister(c *call) (any, error) {
 // the check's output.
 func (a *API) agentCheckSetStatus(status string) handler {
 	return func(c *call) (any, error) {
-		if err := requireCheckID(c.pathArg); err != nil {
-			return nil, err
-		}
 		if err := a.reauthorize(c, "check"); err != nil {
 			return nil, err
 		}
@@ -178,9 +166,6 @@ func (a *API) agentCheckSetStatus(status string) handler {
 }
 
 func (a *API) agentCheckUpdate(c *call) (any, error) {
-	if err := requireCheckID(c.pathArg); err != nil {
-		return nil, err
-	}
 	var update CheckUpdate
 	if err := c.decode(&update); err != nil {
 		return nil, err
@@ -195,13 +180,6 @@ func (a *API) agentCheckUpdate(c *call) (any, error) {
 		return nil, err
 	}
 	return nil, a.cfg.Agent.UpdateTTL(c.r.Context(), c.pathArg, update.Status, truncateOutput(update.Output))
-}
-
-func requireCheckID(id string) error {
-	if id == "" {
-		return Invalidf("Missing check ID: add it to the end of the path")
-	}
-	return nil
 }
 
 // truncateOutput shortens check output that exceeds the catalog's limit, and marks the
@@ -226,8 +204,8 @@ type ServiceHealth struct {
 // local service in the HTTP status code.
 func (a *API) agentHealthRoutes() []route {
 	return []route{
-		{path: "/v1/agent/health/service/id/", audience: users, local: true, methods: []method{{"GET", "format", localServiceRead, a.agentHealthByID}}},
-		{path: "/v1/agent/health/service/name/", audience: users, local: true, methods: []method{{"GET", "format", serviceRead, a.agentHealthByName}}},
+		{path: "/v1/agent/health/service/id/", audience: users, local: true, methods: get("format", localServiceRead, a.agentHealthByID)},
+		{path: "/v1/agent/health/service/name/", audience: users, local: true, methods: get("format", serviceRead, a.agentHealthByName)},
 	}
 }
 

@@ -248,6 +248,9 @@ func (a *API) callHandler(c *call, route *route, m method, useCache bool) (any, 
 	if len(c.params.ignored) > 0 {
 		c.warn("ignored parameters: " + strings.Join(c.params.ignored, ", "))
 	}
+	if c.pathArg == "" && route.missing != "" {
+		return nil, Invalidf("%s", strings.Replace(route.missing, "*", route.path, 1))
+	}
 	return m.handle(c)
 }
 

@@ -21,8 +21,8 @@ func (a *API) autopilotRoutes() []route {
 			{"GET", "", operatorRead, a.autopilotGet},
 			{"PUT", "cas", operatorWrite, a.autopilotSet},
 		}},
-		{path: "/v1/operator/autopilot/health", audience: anyone, methods: []method{{"GET", "", operatorRead, a.autopilotHealth}}},
-		{path: "/v1/operator/autopilot/state", audience: anyone, methods: []method{{"GET", "", operatorRead, a.autopilotState}}},
+		{path: "/v1/operator/autopilot/health", audience: anyone, methods: get("", operatorRead, a.autopilotHealth)},
+		{path: "/v1/operator/autopilot/state", audience: anyone, methods: get("", operatorRead, a.autopilotState)},
 	}
 }
 

@@ -14,14 +14,14 @@ import (
 // not depend on health.
 func (a *API) catalogRoutes() []route {
 	return []route{
-		{path: "/v1/catalog/register", audience: anyone, methods: []method{{"PUT", "", registerWrite, a.catalogRegister}}},
-		{path: "/v1/catalog/deregister", audience: anyone, putDeletes: true, methods: []method{{"PUT", "", deregisterWrite, a.catalogDeregister}}},
-		{path: "/v1/catalog/datacenters", audience: users | agents, global: true, methods: []method{{"GET", "", public, a.catalogDatacenters}}},
-		{path: "/v1/catalog/nodes", audience: anyone, methods: []method{{"GET", "filter near node-meta", perNodeRead, a.catalogNodes}}},
-		{path: "/v1/catalog/services", audience: anyone, methods: []method{{"GET", "filter node-meta", perServiceRead, a.catalogServices}}},
-		{path: "/v1/catalog/service/", audience: anyone, methods: []method{{"GET", "filter merge-central-config near node-meta tag", perInstanceRead, a.catalogService}}},
-		{path: "/v1/catalog/node/", audience: anyone, methods: []method{{"GET", "filter", perInstanceRead, a.catalogNode}}},
-		{path: "/v1/catalog/node-services/", audience: anyone, methods: []method{{"GET", "filter merge-central-config", perInstanceRead, a.catalogNodeServices}}},
+		{path: "/v1/catalog/register", audience: anyone, methods: put("", registerWrite, a.catalogRegister)},
+		{path: "/v1/catalog/deregister", audience: anyone, putDeletes: true, methods: put("", deregisterWrite, a.catalogDeregister)},
+		{path: "/v1/catalog/datacenters", audience: users | agents, global: true, methods: get("", public, a.catalogDatacenters)},
+		{path: "/v1/catalog/nodes", audience: anyone, methods: get("filter near node-meta", perNodeRead, a.catalogNodes)},
+		{path: "/v1/catalog/services", audience: anyone, methods: get("filter node-meta", perServiceRead, a.catalogServices)},
+		{path: "/v1/catalog/service/", audience: anyone, missing: noServiceName, methods: get("filter merge-central-config near node-meta tag", perInstanceRead, a.catalogService)},
+		{path: "/v1/catalog/node/", audience: anyone, missing: noNodeAtEnd, methods: get("filter", perInstanceRead, a.catalogNode)},
+		{path: "/v1/catalog/node-services/", audience: anyone, missing: noNodeAtEnd, methods: get("filter merge-central-config", perInstanceRead, a.catalogNodeServices)},
 	}
 }
 
@@ -145,9 +145,6 @@ func tagsByName(list []catalog.Instance) map[string][]string {
 }
 
 func (a *API) catalogService(c *call) (any, error) {
-	if c.pathArg == "" {
-		return nil, Invalidf("Missing service name: the path is /v1/catalog/service/NAME")
-	}
 	matches, err := parseCatalogServiceFilter(c)
 	if err != nil {
 		return nil, err
@@ -188,9 +185,6 @@ func (a *API) catalogNodeServices(c *call) (any, error) {
 // path may contain the node's name, its ID or a prefix of its ID. build creates the
 // response, and receives a nil node if none was found.
 func (a *API) readNode(c *call, build func(*Node, []Service) any) (any, error) {
-	if c.pathArg == "" {
-		return nil, Invalidf("Missing node name: add it to the end of the path")
-	}
 	matches, err := parseFilter(c, serviceFields)
 	if err != nil {
 		return nil, err

@@ -12,10 +12,10 @@ import (
 // coordinateRoutes returns the routes for network coordinates.
 func (a *API) coordinateRoutes() []route {
 	return []route{
-		{path: "/v1/coordinate/datacenters", audience: users | agents, global: true, methods: []method{{"GET", "", public, a.coordinateDatacenters}}},
-		{path: "/v1/coordinate/nodes", audience: anyone, methods: []method{{"GET", "segment", perNodeRead, a.coordinateNodes}}},
-		{path: "/v1/coordinate/node/", audience: anyone, methods: []method{{"GET", "segment", nodeRead, a.coordinateNode}}},
-		{path: "/v1/coordinate/update", audience: anyone, methods: []method{{"PUT", "", nodeWrite, a.coordinateUpdate}}},
+		{path: "/v1/coordinate/datacenters", audience: users | agents, global: true, methods: get("", public, a.coordinateDatacenters)},
+		{path: "/v1/coordinate/nodes", audience: anyone, methods: get("segment", perNodeRead, a.coordinateNodes)},
+		{path: "/v1/coordinate/node/", audience: anyone, missing: noNode, methods: get("segment", nodeRead, a.coordinateNode)},
+		{path: "/v1/coordinate/update", audience: anyone, methods: put("", nodeWrite, a.coordinateUpdate)},
 	}
 }
 
@@ -58,9 +58,6 @@ func (a *API) coordinateNodes(c *call) (any, error) {
 
 // coordinateNode returns the node's coordinate as a one-element list, or 404.
 func (a *API) coordinateNode(c *call) (any, error) {
-	if c.pathArg == "" {
-		return nil, Invalidf("Missing node name: the path is /v1/coordinate/node/NODE")
-	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		coord, index := v.Catalog.Coordinate(c.pathArg, w)
 		if coord == nil {

@@ -26,8 +26,8 @@ type Events interface {
 // eventRoutes returns the routes for user events. Every agent serves them locally.
 func (a *API) eventRoutes() []route {
 	return []route{
-		{path: "/v1/event/fire/", audience: anyone, local: true, crossDC: true, methods: []method{{"PUT", "node service tag", eventWrite, a.eventFire}}},
-		{path: "/v1/event/list", audience: users, local: true, methods: []method{{"GET", "name node service tag", perEventRead, a.eventList}}},
+		{path: "/v1/event/fire/", audience: anyone, local: true, crossDC: true, missing: noEvent, methods: put("node service tag", eventWrite, a.eventFire)},
+		{path: "/v1/event/list", audience: users, local: true, methods: get("name node service tag", perEventRead, a.eventList)},
 	}
 }
 
@@ -35,9 +35,6 @@ func (a *API) eventFire(c *call) (any, error) {
 	e := UserEvent{
 		Name: c.pathArg, Version: 1,
 		NodeFilter: c.params.text("node"), ServiceFilter: c.params.text("service"), TagFilter: c.params.text("tag"),
-	}
-	if e.Name == "" {
-		return nil, Invalidf("Missing name: the path is /v1/event/fire/NAME")
 	}
 	if err := checkSingleLine("Name", e.Name); err != nil {
 		return nil, err

@@ -13,21 +13,21 @@ import (
 // services.
 func (a *API) healthRoutes() []route {
 	return []route{
-		{path: "/v1/health/node/", audience: anyone, methods: []method{{"GET", "filter", perInstanceRead, a.healthNode}}},
-		{path: "/v1/health/checks/", audience: anyone, methods: []method{{"GET", "filter near node-meta", perInstanceRead, a.healthChecks}}},
-		{path: "/v1/health/service/", audience: anyone, methods: []method{{"GET", "filter merge-central-config near node-meta passing tag", perInstanceRead, a.healthService}}},
-		{path: "/v1/health/state/", audience: anyone, methods: []method{{"GET", "filter near node-meta", perInstanceRead, a.healthState}}},
+		{path: "/v1/health/node/", audience: anyone, missing: noNodeAtEnd, methods: get("filter", perInstanceRead, a.healthNode)},
+		{path: "/v1/health/checks/", audience: anyone, missing: noServiceAtEnd, methods: get("filter near node-meta", perInstanceRead, a.healthChecks)},
+		{path: "/v1/health/service/", audience: anyone, missing: noServiceName, methods: get("filter merge-central-config near node-meta passing tag", perInstanceRead, a.healthService)},
+		{path: "/v1/health/state/", audience: anyone, missing: noState, methods: get("filter near node-meta", perInstanceRead, a.healthState)},
 	}
 }
 
 // healthNode returns all checks on a node.
 func (a *API) healthNode(c *call) (any, error) {
-	return a.readChecks(c, "node name", (*catalog.State).NodeChecks)
+	return a.readChecks(c, (*catalog.State).NodeChecks)
 }
 
 // healthChecks returns the checks of a service's instances.
 func (a *API) healthChecks(c *call) (any, error) {
-	return a.readChecks(c, "service name", (*catalog.State).ServiceChecks)
+	return a.readChecks(c, (*catalog.State).ServiceChecks)
 }
 
 // healthState returns the checks that have the given status (case-insensitive), or all
@@ -39,20 +39,16 @@ func (a *API) healthState(c *call) (any, error) {
 		c.warn("unknown check state: expected any, passing, warning or critical")
 	}
 	if c.pathArg == catalog.AnyState && c.params.text("filter") == failingFilter {
-		return a.readChecks(c, "check state", failingChecks)
+		return a.readChecks(c, failingChecks)
 	}
-	return a.readChecks(c, "check state", func(s *catalog.State, status string, w *radix.Waiter) ([]*catalog.Check, uint64) {
+	return a.readChecks(c, func(s *catalog.State, status string, w *radix.Waiter) ([]*catalog.Check, uint64) {
 		return s.ChecksWithMeta(status, ifAllVisible(c, c.params.nodeMeta(), acl.AllNodes, acl.AllServices), w)
 	})
 }
 
-// readChecks returns the checks that list finds for the last part of the path. argName
-// describes that part in error messages.
-func (a *API) readChecks(c *call, argName string,
+// readChecks returns the checks that list finds for the last part of the path.
+func (a *API) readChecks(c *call,
 	list func(*catalog.State, string, *radix.Waiter) ([]*catalog.Check, uint64)) (any, error) {
-	if c.pathArg == "" {
-		return nil, Invalidf("Missing %s: add it to the end of the path", argName)
-	}
 	matches, err := parseFilter(c, checkFields)
 	if err != nil {
 		return nil, err
@@ -86,9 +82,6 @@ func (q query) filterByNodeMeta(v *state.View, checks []*catalog.Check, index ui
 // healthService returns a service's instances and their checks. With ?passing, it omits
 // instances that have a non-passing check.
 func (a *API) healthService(c *call) (any, error) {
-	if c.pathArg == "" {
-		return nil, Invalidf("Missing service name: the path is /v1/health/service/NAME")
-	}
 	matches, err := parseFilter(c, entryFields)
 	if err != nil {
 		return nil, err

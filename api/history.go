@@ -15,19 +15,19 @@ import (
 // a misspelled parameter.
 func (a *API) historyRoutes() []route {
 	return []route{
-		{path: "/v1/history/health", audience: anyone, methods: []method{{"GET", "limit since", perInstanceRead, a.historyHealth}}},
-		{path: "/v1/history/service/", audience: anyone, methods: []method{{"GET", "limit since", perInstanceRead, a.historyService}}},
-		{path: "/v1/history/node/", audience: anyone, methods: []method{{"GET", "limit since", perInstanceRead, a.historyNode}}},
+		{path: "/v1/history/health", audience: anyone, methods: get("limit since", perInstanceRead, a.historyHealth)},
+		{path: "/v1/history/service/", audience: anyone, missing: noServiceName, methods: get("limit since", perInstanceRead, a.historyService)},
+		{path: "/v1/history/node/", audience: anyone, missing: noNodeName, methods: get("limit since", perInstanceRead, a.historyNode)},
 		{path: "/v1/history/kv/", audience: anyone, putDeletes: true, methods: []method{
 			{"GET", "limit recurse since", keyHistoryRead, a.historyKeys},
 			{"DELETE", "recurse", historyPurge, a.historyPurge},
 		}},
-		{path: "/v1/history/tracked", audience: anyone, methods: []method{{"GET", "", perPrefixRead, a.historyTracked}}},
+		{path: "/v1/history/tracked", audience: anyone, methods: get("", perPrefixRead, a.historyTracked)},
 		{path: "/v1/history/tracked/", audience: anyone, putDeletes: true, methods: []method{
 			{"PUT", "", prefixWrite, a.historyTrack},
 			{"DELETE", "", historyUntrack, a.historyUntrack},
 		}},
-		{path: "/v1/history/revert/", audience: anyone, putDeletes: true, methods: []method{{"PUT", "cas dry-run recurse to", keyDelete, a.historyRevert}}},
+		{path: "/v1/history/revert/", audience: anyone, putDeletes: true, methods: put("cas dry-run recurse to", keyDelete, a.historyRevert)},
 	}
 }
 
@@ -105,18 +105,12 @@ func (a *API) historyHealth(c *call) (any, error) {
 }
 
 func (a *API) historyService(c *call) (any, error) {
-	if c.pathArg == "" {
-		return nil, Invalidf("Missing service name: the path is /v1/history/service/NAME")
-	}
 	return a.readHealthHistory(c, acl.Service.Read, func(v *state.View, q state.HistoryQuery, w *radix.Waiter) (state.HealthHistory, uint64) {
 		return v.ServiceHistory(c.pathArg, q, w)
 	})
 }
 
 func (a *API) historyNode(c *call) (any, error) {
-	if c.pathArg == "" {
-		return nil, Invalidf("Missing node name: the path is /v1/history/node/NAME")
-	}
 	return a.readHealthHistory(c, acl.Node.Read, func(v *state.View, q state.HistoryQuery, w *radix.Waiter) (state.HealthHistory, uint64) {
 		return v.NodeHistory(c.pathArg, q, w)
 	})

@@ -20,7 +20,7 @@ const raftProtocolVersion = "3"
 // operatorRoutes returns the routes for managing Raft.
 func (a *API) operatorRoutes() []route {
 	return []route{
-		{path: "/v1/operator/raft/configuration", audience: anyone, methods: []method{{"GET", "", operatorRead, a.raftConfiguration}}},
+		{path: "/v1/operator/raft/configuration", audience: anyone, methods: get("", operatorRead, a.raftConfiguration)},
 		{path: "/v1/operator/raft/peer", audience: anyone, methods: []method{{"DELETE", "id address", operatorWrite, a.raftRemovePeer}}},
 		{path: "/v1/operator/raft/transfer-leader", audience: anyone, methods: []method{
 			{"PUT", "id", operatorWrite, a.raftTransfer},
@@ -96,10 +96,10 @@ var meshKinds = []string{"api-gateway", "connect-proxy", "ingress-gateway", "mes
 
 func (a *API) usageRoutes() []route {
 	return []route{
-		{path: "/v1/operator/usage", audience: anyone, methods: []method{{"GET", "global", operatorRead, a.operatorUsage}}},
-		{path: "/v1/operator/wan", audience: anyone, leaderless: true, methods: []method{{"GET", "", operatorRead, a.operatorWAN}}},
-		{path: "/v1/operator/datacenters", audience: anyone, leaderless: true, methods: []method{{"GET", "", operatorRead, a.operatorDatacenters}}},
-		{path: "/v1/operator/datacenter/accept/", audience: anyone, leaderless: true, methods: []method{{"PUT", "cluster", operatorOrRecovery, a.acceptDatacenter}}},
+		{path: "/v1/operator/usage", audience: anyone, methods: get("global", operatorRead, a.operatorUsage)},
+		{path: "/v1/operator/wan", audience: anyone, leaderless: true, methods: get("", operatorRead, a.operatorWAN)},
+		{path: "/v1/operator/datacenters", audience: anyone, leaderless: true, methods: get("", operatorRead, a.operatorDatacenters)},
+		{path: "/v1/operator/datacenter/accept/", audience: anyone, leaderless: true, methods: put("cluster", operatorOrRecovery, a.acceptDatacenter)},
 	}
 }
 
@@ -157,8 +157,8 @@ func toServiceUsage(u catalog.Usage) ServiceUsage {
 // without a leader.
 func (a *API) statusRoutes() []route {
 	return []route{
-		{path: "/v1/status/leader", audience: anyone, methods: []method{{"GET", "", public, a.statusLeader}}},
-		{path: "/v1/status/peers", audience: anyone, methods: []method{{"GET", "", public, a.statusPeers}}},
+		{path: "/v1/status/leader", audience: anyone, methods: get("", public, a.statusLeader)},
+		{path: "/v1/status/peers", audience: anyone, methods: get("", public, a.statusPeers)},
 	}
 }
 

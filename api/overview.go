@@ -55,9 +55,9 @@ type GossipMember struct {
 // other endpoints list in full, and also exist in Consul.
 func (a *API) overviewRoutes() []route {
 	return []route{
-		{path: "/v1/internal/ui/services", audience: anyone, methods: []method{{"GET", "filter", perInstanceRead, a.serviceOverview}}},
-		{path: "/v1/internal/ui/nodes", audience: anyone, methods: []method{{"GET", "filter", perInstanceRead, a.nodeOverview}}},
-		{path: "/v1/internal/ui/gossip", audience: anyone, local: true, crossDC: true, methods: []method{{"GET", "", perNodeRead, a.gossipOverview}}},
+		{path: "/v1/internal/ui/services", audience: anyone, methods: get("filter", perInstanceRead, a.serviceOverview)},
+		{path: "/v1/internal/ui/nodes", audience: anyone, methods: get("filter", perInstanceRead, a.nodeOverview)},
+		{path: "/v1/internal/ui/gossip", audience: anyone, local: true, crossDC: true, methods: get("", perNodeRead, a.gossipOverview)},
 	}
 }
 

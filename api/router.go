@@ -19,6 +19,12 @@ type method struct {
 	handle     handler
 }
 
+// get returns the methods of a route that accepts only GET.
+func get(params string, p *permission, h handler) []method { return []method{{"GET", params, p, h}} }
+
+// put returns the methods of a route that accepts only PUT.
+func put(params string, p *permission, h handler) []method { return []method{{"PUT", params, p, h}} }
+
 // route describes a path.
 type route struct {
 	path          string   // "/v1/status/leader", or a prefix that ends in "/"
@@ -29,9 +35,25 @@ type route struct {
 	putDeletes    bool     // PUT deletes data, so it is validated as strictly as DELETE
 	leaderless    bool     // works without a leader, even without ?stale
 	resolvesToken bool     // the handler identifies the caller itself
+	missing       string   // if set, the error for a path that has no name after the prefix
 	methods       []method
 	stats         *routeStats // request metrics
 }
+
+// The values of route.missing, in which * stands for the route's prefix.
+const (
+	noAddress      = "Missing address: the path is *ADDRESS"
+	noEvent        = "Missing name: the path is *NAME"
+	noNode         = "Missing node name: the path is *NODE"
+	noNodeName     = "Missing node name: the path is *NAME"
+	noServiceName  = "Missing service name: the path is *NAME"
+	noServiceID    = "Missing service ID: the path is *ID"
+	noNodeAtEnd    = "Missing node name: add it to the end of the path"
+	noServiceAtEnd = "Missing service name: add it to the end of the path"
+	noCheckID      = "Missing check ID: add it to the end of the path"
+	noState        = "Missing check state: add it to the end of the path"
+	noSession      = "Missing session: add the session ID to the end of the path"
+)
 
 // method looks up an HTTP method. HEAD is treated as GET; net/http omits the body.
 func (r *route) method(name string) (method, bool) {

@@ -23,15 +23,13 @@ const sessionCreatePath = "/v1/session/create"
 
 // sessionRoutes returns the routes for sessions, which can hold locks on keys.
 func (a *API) sessionRoutes() []route {
-	read := func(h handler) []method { return []method{{"GET", "", perSessionRead, h}} }
-	write := func(perm *permission, h handler) []method { return []method{{"PUT", "", perm, h}} }
 	return []route{
-		{path: sessionCreatePath, audience: anyone, methods: write(newSessionWrite, a.sessionCreate)},
-		{path: "/v1/session/destroy/", audience: anyone, putDeletes: true, methods: write(sessionWrite, a.sessionDestroy)},
-		{path: "/v1/session/renew/", audience: anyone, methods: write(sessionWrite, a.sessionRenew)},
-		{path: "/v1/session/info/", audience: anyone, methods: read(a.sessionInfo)},
-		{path: "/v1/session/node/", audience: anyone, methods: read(a.sessionNode)},
-		{path: "/v1/session/list", audience: anyone, methods: read(a.sessionList)},
+		{path: sessionCreatePath, audience: anyone, methods: put("", newSessionWrite, a.sessionCreate)},
+		{path: "/v1/session/destroy/", audience: anyone, putDeletes: true, missing: noSession, methods: put("", sessionWrite, a.sessionDestroy)},
+		{path: "/v1/session/renew/", audience: anyone, missing: noSession, methods: put("", sessionWrite, a.sessionRenew)},
+		{path: "/v1/session/info/", audience: anyone, missing: noSession, methods: get("", perSessionRead, a.sessionInfo)},
+		{path: "/v1/session/node/", audience: anyone, missing: noNode, methods: get("", perSessionRead, a.sessionNode)},
+		{path: "/v1/session/list", audience: anyone, methods: get("", perSessionRead, a.sessionList)},
 	}
 }
 
@@ -265,14 +263,10 @@ func nodeChecks(req sessionRequest) []string {
 // sessionDestroy destroys a session. It returns true even if the session no longer
 // exists.
 func (a *API) sessionDestroy(c *call) (any, error) {
-	id, err := sessionID(c)
-	if err != nil {
-		return nil, err
-	}
 	if c.caller != nil && sessionWriteRequests(a, c) == nil {
 		return true, nil // no permission was checked, so do not write to the log
 	}
-	cmd := kv.Command{Op: kv.OpSessionDestroy, Session: id}
+	cmd := kv.Command{Op: kv.OpSessionDestroy, Session: c.pathArg}
 	if err := cmd.Validate(); err != nil {
 		return nil, invalid(err)
 	}
@@ -280,31 +274,23 @@ func (a *API) sessionDestroy(c *call) (any, error) {
 }
 
 // sessionRenew resets a session's TTL and returns the session.
-func (a *API) sessionRenew(c *call) (any, error) {
-	id, err := sessionID(c)
-	if err != nil {
-		return nil, err
-	}
+func (a *API) sessionRenew(c *call) (_ any, err error) {
 	var session *kv.Session
-	if len(id) <= kv.MaxSessionID {
-		session, err = a.cfg.Store.Renew(c.r.Context(), id)
+	if len(c.pathArg) <= kv.MaxSessionID {
+		session, err = a.cfg.Store.Renew(c.r.Context(), c.pathArg)
 	}
 	switch {
 	case err != nil:
 		return nil, err
 	case session == nil:
-		return nil, NotFoundf("Session id '%s' not found", id)
+		return nil, NotFoundf("Session id '%s' not found", c.pathArg)
 	}
 	return []Session{toAPISession(session)}, nil
 }
 
 func (a *API) sessionInfo(c *call) (any, error) {
-	id, err := sessionID(c)
-	if err != nil {
-		return nil, err
-	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
-		session, index := v.KV.Session(id, w)
+		session, index := v.KV.Session(c.pathArg, w)
 		if session == nil {
 			return []Session{}, index
 		}
@@ -313,9 +299,6 @@ func (a *API) sessionInfo(c *call) (any, error) {
 }
 
 func (a *API) sessionNode(c *call) (any, error) {
-	if c.pathArg == "" {
-		return nil, Invalidf("Missing node name: the path is /v1/session/node/NODE")
-	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		all, index := v.KV.NodeSessions(c.pathArg, w)
 		return readableSessions(c, all...), index
@@ -327,12 +310,4 @@ func (a *API) sessionList(c *call) (any, error) {
 		all, index := v.KV.Sessions(w)
 		return readableSessions(c, all...), index
 	})
-}
-
-// sessionID returns the session ID in the path.
-func sessionID(c *call) (string, error) {
-	if c.pathArg == "" {
-		return "", Invalidf("Missing session: add the session ID to the end of the path")
-	}
-	return c.pathArg, nil
 }

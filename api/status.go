@@ -40,7 +40,7 @@ const unresponsiveAfter = 3 * time.Second
 
 func (a *API) diagnosisRoutes() []route {
 	return []route{
-		{path: "/v1/agent/status", audience: anyone, local: true, crossDC: true, resolvesToken: true, methods: []method{{"GET", "service", perInstanceRead, a.agentStatus}}},
+		{path: "/v1/agent/status", audience: anyone, local: true, crossDC: true, resolvesToken: true, methods: get("service", perInstanceRead, a.agentStatus)},
 	}
 }
 

@@ -19,7 +19,7 @@ const txnPath = "/v1/txn"
 // txnRoutes returns the route for transactions, whose operations (state.Operation) take
 // effect atomically.
 func (a *API) txnRoutes() []route {
-	return []route{{path: txnPath, audience: anyone, putDeletes: true, methods: []method{{"PUT", "", perOperation, a.txn}}}}
+	return []route{{path: txnPath, audience: anyone, putDeletes: true, methods: put("", perOperation, a.txn)}}
 }
 
 // defaultMaxTxnBytes is the default of Config.MaxTxn. Consul has the same limit.
