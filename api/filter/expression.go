@@ -34,14 +34,16 @@ func (e *Expression) String() string {
 	return b.String()
 }
 
-// node is a syntax tree node: orExpr, andExpr, negation, *quantifier or *match.
+// node is a syntax tree node: junction, negation, *quantifier or *match.
 type node interface{ format(*strings.Builder) }
 
-type (
-	orExpr   []node // at least two operands
-	andExpr  []node // at least two operands
-	negation struct{ operand node }
-)
+// junction combines at least two operands with "and" or "or".
+type junction struct {
+	keyword  string
+	operands []node
+}
+
+type negation struct{ operand node }
 
 // match compares one field with a value.
 type match struct {
@@ -72,14 +74,11 @@ const (
 	opQuantify // applies a quantifier to the elements
 )
 
-func (e orExpr) format(b *strings.Builder)  { formatList(b, e, " or ") }
-func (e andExpr) format(b *strings.Builder) { formatList(b, e, " and ") }
-
-func formatList(b *strings.Builder, list []node, sep string) {
+func (j junction) format(b *strings.Builder) {
 	b.WriteByte('(')
-	for i, n := range list {
+	for i, n := range j.operands {
 		if i > 0 {
-			b.WriteString(sep)
+			b.WriteString(" " + j.keyword + " ")
 		}
 		n.format(b)
 	}
@@ -160,4 +159,5 @@ func isDigits(s string) bool { return s != "" && strings.Trim(s, "0123456789") =
 // Setting bit 0x20 converts an ASCII letter to lower case.
 func isLetter(c byte) bool   { return 'a' <= c|0x20 && c|0x20 <= 'z' }
 func isDigit(c byte) bool    { return '0' <= c && c <= '9' }
+func isSpace(c byte) bool    { return c == ' ' || c == '\t' || c == '\r' || c == '\n' }
 func isWordChar(c byte) bool { return isLetter(c) || isDigit(c) || c == '_' || c == '/' }

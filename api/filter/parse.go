@@ -66,11 +66,7 @@ func (p *parser) describeNext() string {
 	return strconv.Quote(rest[:n])
 }
 
-func (p *parser) skipSpace() {
-	for p.offset < len(p.text) && strings.IndexByte(" \t\r\n", p.text[p.offset]) >= 0 {
-		p.offset++
-	}
-}
+func (p *parser) skipSpace() { p.scanWhile(isSpace) }
 
 // acceptSymbol consumes the symbol s, such as "==", and reports whether it was present.
 func (p *parser) acceptSymbol(s string) bool {
@@ -94,42 +90,23 @@ func (p *parser) acceptKeyword(w string) bool {
 	return true
 }
 
-func (p *parser) parseOr(depth int) (node, error) {
-	var list orExpr
-	for {
-		n, err := p.parseAnd(depth)
+func (p *parser) parseOr(depth int) (node, error)  { return p.parseJunction("or", p.parseAnd, depth) }
+func (p *parser) parseAnd(depth int) (node, error) { return p.parseJunction("and", p.parseNot, depth) }
+
+// parseJunction parses one or more operands that are separated by keyword.
+func (p *parser) parseJunction(keyword string, parseOperand func(depth int) (node, error), depth int) (node, error) {
+	var operands []node
+	for len(operands) == 0 || p.acceptKeyword(keyword) {
+		n, err := parseOperand(depth)
 		if err != nil {
 			return nil, err
 		}
-		if list = append(list, n); !p.acceptKeyword("or") {
-			return unwrapSingle(list), nil
-		}
+		operands = append(operands, n)
 	}
-}
-
-func (p *parser) parseAnd(depth int) (node, error) {
-	var list andExpr
-	for {
-		n, err := p.parseNot(depth)
-		if err != nil {
-			return nil, err
-		}
-		if list = append(list, n); !p.acceptKeyword("and") {
-			return unwrapSingle(list), nil
-		}
+	if len(operands) == 1 {
+		return operands[0], nil
 	}
-}
-
-// unwrapSingle returns the only element of list if it has exactly one, and list itself
-// otherwise.
-func unwrapSingle[L interface {
-	~[]node
-	node
-}](list L) node {
-	if len(list) == 1 {
-		return list[0]
-	}
-	return list
+	return junction{keyword, operands}, nil
 }
 
 func (p *parser) parseNot(depth int) (node, error) {
@@ -343,7 +320,7 @@ func (p *parser) parseNumber() (string, error) {
 		p.offset++
 		ok = p.scanWhile(isDigit) != "" && ok
 	}
-	if c := p.peek(); !ok || c != 0 && c != ')' && c != '}' && strings.IndexByte(" \t\r\n", c) < 0 {
+	if c := p.peek(); !ok || c != 0 && c != ')' && c != '}' && !isSpace(c) {
 		p.offset = start
 		return "", p.expected("a number (quote any other value that starts with a digit)")
 	}

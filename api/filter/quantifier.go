@@ -133,8 +133,8 @@ func bodyCompiler[T any](q *quantifier, fields Schema[T], outer *binding) func(e
 // quantify compiles a quantifier over the items of a T. If a quantifier over a map has
 // only one variable, it is bound to the key.
 func quantify[T, K, V any](m *match, items func(x T, yield func(K, V) bool), key Field[K], value Field[V], isMap bool) (test[T], error) {
-	k := scopeField(key, func(s *scope) any { return s.key })
-	v := scopeField(value, func(s *scope) any { return s.value })
+	k := nested(func(s *scope) K { return *s.key.(*K) }, key)
+	v := nested(func(s *scope) V { return *s.value.(*V) }, value)
 	elem := v
 	if isMap {
 		elem = k
@@ -162,15 +162,6 @@ func quantify[T, K, V any](m *match, items func(x T, yield func(K, V) bool), key
 		items(x, c.visit)
 		return c.stopped != m.negated
 	}, err
-}
-
-// scopeField adapts a field of V to a field of *scope, using get to extract the V from
-// the scope.
-func scopeField[V any](f Field[V], get func(*scope) any) Field[*scope] {
-	return func(m *match, depth int) (test[*scope], error) {
-		pred, err := f(m, depth)
-		return func(in, s *scope) bool { return pred(in, *get(s).(*V)) }, err
-	}
 }
 
 // compileBound compiles a match whose selector starts with a variable of an enclosing

@@ -16,10 +16,7 @@ func Of[T any](omit ...string) Schema[T] {
 	}
 	schema := Schema[T]{}
 	for name, field := range structSchema(t, omit...) {
-		schema[name] = func(m *match, depth int) (test[T], error) {
-			pred, err := field(m, depth)
-			return func(in *scope, v T) bool { return pred(in, reflect.Indirect(reflect.ValueOf(v))) }, err
-		}
+		schema[name] = nested(func(v T) reflect.Value { return reflect.Indirect(reflect.ValueOf(v)) }, field)
 	}
 	return schema
 }

@@ -43,16 +43,8 @@ func compile[T any](n node, fields Schema[T], bound *binding) (test[T], error) {
 	case negation:
 		pred, err := compile(n.operand, fields, bound)
 		return func(in *scope, v T) bool { return !pred(in, v) }, err
-	case orExpr:
-		list, err := compileAll(n, fields, bound)
-		return func(in *scope, v T) bool {
-			return slices.ContainsFunc(list, func(pred test[T]) bool { return pred(in, v) })
-		}, err
-	case andExpr:
-		list, err := compileAll(n, fields, bound)
-		return func(in *scope, v T) bool {
-			return !slices.ContainsFunc(list, func(pred test[T]) bool { return !pred(in, v) })
-		}, err
+	case junction:
+		return compileJunction(n, fields, bound)
 	case *quantifier:
 		collection := *n.collection
 		collection.compileBody = bodyCompiler(n, fields, bound)
@@ -66,15 +58,17 @@ func compile[T any](n node, fields Schema[T], bound *binding) (test[T], error) {
 	return fields.compile(m, 0)
 }
 
-func compileAll[T any](list []node, fields Schema[T], bound *binding) ([]test[T], error) {
-	out := make([]test[T], len(list))
-	for i, n := range list {
-		var err error
-		if out[i], err = compile(n, fields, bound); err != nil {
+func compileJunction[T any](j junction, fields Schema[T], bound *binding) (_ test[T], err error) {
+	list := make([]test[T], len(j.operands))
+	for i, n := range j.operands {
+		if list[i], err = compile(n, fields, bound); err != nil {
 			return nil, err
 		}
 	}
-	return out, nil
+	decisive := j.keyword == "or" // the first operand with this result decides
+	return func(in *scope, v T) bool {
+		return slices.ContainsFunc(list, func(pred test[T]) bool { return pred(in, v) == decisive }) == decisive
+	}, nil
 }
 
 // compile compiles m using the field named by m.path[depth].
@@ -120,7 +114,7 @@ func Truth[T any](get func(T) bool) Field[T] {
 func Texts[T any](get func(T) []string) Field[T] {
 	return func(m *match, depth int) (test[T], error) {
 		if m.op == opQuantify && depth == len(m.path) {
-			return quantify(m, elements(get), Number(identityInt), Text(Itself), false)
+			return quantifyList(m, get, Text(Itself))
 		}
 		return leaf(get, (*match).compileStringList)(m, depth)
 	}
@@ -134,12 +128,11 @@ func (m *match) compileStringList() (func([]string) bool, error) {
 	return pred, m.requireOp("a list", opContains, opIsEmpty)
 }
 
-// elements adapts a list getter to iterate over the list.
-func elements[T, S any](get func(T) []S) func(v T, yield func(int, S) bool) {
-	return func(v T, yield func(int, S) bool) { slices.All(get(v))(yield) }
+// quantifyList compiles a quantifier over the list that get returns.
+func quantifyList[T, S any](m *match, get func(T) []S, elem Field[S]) (test[T], error) {
+	items := func(v T, yield func(int, S) bool) { slices.All(get(v))(yield) }
+	return quantify(m, items, Number(func(i int) int { return i }), elem, false)
 }
-
-func identityInt(i int) int { return i }
 
 // leaf returns a field that has no fields of its own.
 func leaf[T, V any](get func(T) V, compile func(*match) (func(V) bool, error)) Field[T] {
@@ -156,9 +149,12 @@ func leaf[T, V any](get func(T) V, compile func(*match) (func(V) bool, error)) F
 }
 
 // Struct returns a field that has fields of its own.
-func Struct[T, S any](get func(T) S, fields Schema[S]) Field[T] {
+func Struct[T, S any](get func(T) S, fields Schema[S]) Field[T] { return nested(get, fields.compile) }
+
+// nested turns a field of V into a field of T, using get to extract the V from the T.
+func nested[T, V any](get func(T) V, field Field[V]) Field[T] {
 	return func(m *match, depth int) (test[T], error) {
-		pred, err := fields.compile(m, depth)
+		pred, err := field(m, depth)
 		return func(in *scope, v T) bool { return pred(in, get(v)) }, err
 	}
 }
@@ -174,7 +170,7 @@ func Each[T, S any](get func(T) []S, fields Schema[S]) Field[T] {
 				return slices.ContainsFunc(get(v), func(s S) bool { return pred(in, s) })
 			}, err
 		case m.op == opQuantify:
-			return quantify(m, elements(get), Number(identityInt), fields.compile, false)
+			return quantifyList(m, get, fields.compile)
 		}
 		return func(_ *scope, v T) bool { return (len(get(v)) == 0) != m.negated }, m.requireOp("a list of structs", opIsEmpty)
 	}
@@ -205,10 +201,7 @@ func Map[T, V any](get func(T) map[string]V, value Field[V]) Field[T] {
 func Sparse[T, V any](get func(T) map[string]V, keys []string, value Field[V]) Field[T] {
 	fields := Schema[T]{}
 	for _, key := range keys {
-		fields[key] = func(m *match, depth int) (test[T], error) {
-			pred, err := value(m, depth)
-			return func(in *scope, v T) bool { return pred(in, get(v)[key]) }, err
-		}
+		fields[key] = nested(func(v T) V { return get(v)[key] }, value)
 	}
 	return func(m *match, depth int) (test[T], error) {
 		if depth == len(m.path) {
