@@ -22,15 +22,11 @@ import (
 func Parse(from, text string) (*Ruleset, error) {
 	s := &Ruleset{From: from, Text: text, digest: sha256.Sum256([]byte(text)), byResource: map[Resource]*ruleIndex{}}
 	text = strings.TrimPrefix(text, "\ufeff")
-	parse := hcl.Parse
-	if strings.HasPrefix(strings.TrimSpace(text), "{") {
-		parse = hcl.ParseJSON
-	}
-	v, err := parse([]byte(text))
+	v, err := hcl.Parse([]byte(text))
 	if err == nil {
 		err = eachMember(v, s.parseRules)
 	}
-	if e := (*hcl.Error)(nil); errors.As(err, &e) {
+	if e, ok := errors.AsType[*hcl.Error](err); ok {
 		before := text[:min(e.Offset, len(text))]
 		column := utf8.RuneCountInString(before[strings.LastIndexByte(before, '\n')+1:]) + 1
 		return nil, fmt.Errorf("Failed to parse ACL rules: line %d, column %d: %w", strings.Count(before, "\n")+1, column, err)
@@ -39,15 +35,11 @@ func Parse(from, text string) (*Ruleset, error) {
 	return s, err
 }
 
-func parseError(offset int, format string, args ...any) error {
-	return &hcl.Error{Offset: offset, Problem: fmt.Sprintf(format, args...)}
-}
-
 // eachMember calls f for each member of an object or of a list of objects. Repeated
 // blocks are parsed as such a list.
 func eachMember(v *hcl.Value, f func(hcl.Member) error) error {
 	if v.Kind != hcl.Object && v.Kind != hcl.List {
-		return parseError(v.Offset, `expected a rule such as key "name" { policy = "read" }, found %v`, v)
+		return hcl.ErrorAt(v.Offset, `expected a rule such as key "name" { policy = "read" }, found %v`, v)
 	}
 	for _, item := range v.Items {
 		if err := eachMember(item, f); err != nil {
@@ -74,7 +66,7 @@ func (s *Ruleset) parseRules(m hcl.Member) error {
 		s.Ignored = append(s.Ignored, fmt.Sprintf("the empty rule for %s has no effect", r))
 		return nil
 	case !slices.Contains(resources, r) || prefix && !r.takesName():
-		return parseError(m.Offset, "unknown resource %.40q%s", m.Key, suggest(m.Key))
+		return hcl.ErrorAt(m.Offset, "unknown resource %.40q%s", m.Key, suggest(m.Key))
 	case !r.takesName():
 		return s.parseLevel(Label{Resource: r}, m.Value)
 	}
@@ -92,10 +84,10 @@ func (s *Ruleset) parseBlock(l Label, block hcl.Member) error {
 		case "intentions": // applies only to the service mesh
 			return nil
 		}
-		return parseError(m.Offset, "unknown key %.40q: expected policy", m.Key)
+		return hcl.ErrorAt(m.Offset, "unknown key %.40q: expected policy", m.Key)
 	})
 	if err == nil && !found {
-		return parseError(block.Offset, `the rule for %s %.100q has no policy: add policy = "read"`, l.Resource, l.Name)
+		return hcl.ErrorAt(block.Offset, `the rule for %s %.100q has no policy: add policy = "read"`, l.Resource, l.Name)
 	}
 	return err
 }
@@ -103,7 +95,7 @@ func (s *Ruleset) parseBlock(l Label, block hcl.Member) error {
 func (s *Ruleset) parseLevel(l Label, v *hcl.Value) error {
 	level := slices.Index(accessNames, strings.ToLower(v.Text))
 	if level < 0 || Access(level) == List && l.Resource != Key {
-		return parseError(v.Offset, `invalid %s policy: expected "read", "write", "deny" or, for keys, "list"; found %v`, l.Resource, v)
+		return hcl.ErrorAt(v.Offset, `invalid %s policy: expected "read", "write", "deny" or, for keys, "list"; found %v`, l.Resource, v)
 	}
 	s.add(l, Access(level))
 	return nil

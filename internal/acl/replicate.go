@@ -1,7 +1,6 @@
 package acl
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 
@@ -25,13 +24,8 @@ func (s *State) Export(tokens bool, w *radix.Waiter) Export {
 	// The index is at least 1, because 0 marks an incomplete copy.
 	e := Export{Copy: Copy{max(s.Index, 1), tokens}}
 	for _, r := range s.rows.All(rowPrefix, w) {
-		switch r := r.(type) {
-		case *Policy, *Role:
+		if scope := scopeOf(r); scope == policyScope || scope == globalScope && tokens {
 			e.Rows = append(e.Rows, Object{r})
-		case *Token:
-			if tokens && !r.Local {
-				e.Rows = append(e.Rows, Object{r})
-			}
 		}
 	}
 	return e
@@ -48,7 +42,7 @@ func (s *State) NextCopyCommand(e Export) (c Command, last bool) {
 	size, exported := 0, map[string]bool{} // by key, because an update may change the ID's case
 	for _, o := range e.Rows {
 		exported[RefOf(o.Row).key()] = true
-		if old := find[Row](s, RefOf(o.Row).key(), nil); old != nil && bytes.Equal(old.stamp().Hash, o.Row.stamp().Hash) {
+		if s.has(o.Row) {
 			continue
 		}
 		data, _ := json.Marshal(o) // cannot fail, because o was decoded from JSON

@@ -2,38 +2,34 @@ package hcl
 
 import (
 	"bytes"
+	"cmp"
 	"unicode/utf8"
 )
 
 // Parse parses an object, with or without enclosing braces. Any error is an [*Error].
 func Parse(text []byte) (*Value, error) {
-	p, err := newParser(text, false)
-	if err != nil {
-		return nil, err
-	}
+	p := newParser(text, false)
 	if p.atPunct("{") {
 		return ParseJSON(text)
 	}
 	v := &Value{Kind: Object}
-	return v, p.parseObject(v, "", 0)
+	err := p.parseObject(v, "", 0)
+	return v, cmp.Or(p.scanErr, err)
 }
 
 // ParseJSON parses a single JSON value leniently, allowing comments and extra or
 // missing commas. Any error is an [*Error].
 func ParseJSON(text []byte) (*Value, error) {
-	p, err := newParser(text, true)
-	if err != nil {
-		return nil, err
-	}
+	p := newParser(text, true)
 	v, err := p.parseValue(0)
 	if err == nil && p.token.kind != tokenEOF {
-		err = errorAt(p.token.offset, "expected the end of the input, found %v", p.token)
+		err = ErrorAt(p.token.offset, "expected the end of the input, found %v", p.token)
 	}
-	return v, err
+	return v, cmp.Or(p.scanErr, err)
 }
 
 // newParser returns a parser positioned at the first token.
-func newParser(text []byte, json bool) (*parser, error) {
+func newParser(text []byte, json bool) *parser {
 	p := &parser{scanner: scanner{text: string(text), json: json}, blocks: map[blockKey]int{}}
 	if bytes.HasPrefix(text, []byte("\ufeff")) { // byte order mark, added by some editors
 		p.pos = len("\ufeff")
@@ -41,17 +37,20 @@ func newParser(text []byte, json bool) (*parser, error) {
 	for i, r := range p.text {
 		// RuneError means invalid UTF-8 unless the input really contains U+FFFD.
 		if r == utf8.RuneError && !bytes.HasPrefix(text[i:], []byte("\ufffd")) {
-			return nil, errorAt(i, "invalid UTF-8")
+			p.scanErr = ErrorAt(i, "invalid UTF-8")
+			return p
 		}
 	}
-	return p, p.advance()
+	p.advance()
+	return p
 }
 
 // parser is a recursive descent parser with one token of lookahead.
 type parser struct {
 	scanner
-	token  token
-	blocks map[blockKey]int // index of the member that collects each key's blocks
+	token   token
+	scanErr error            // ends the input, and takes precedence over any error that this causes
+	blocks  map[blockKey]int // index of the member that collects each key's blocks
 }
 
 // blockKey identifies a key within a specific object.
@@ -60,13 +59,24 @@ type blockKey struct {
 	key    string
 }
 
-func (p *parser) advance() (err error) {
-	p.token, err = p.next()
-	return err
+// advance moves to the next token.
+func (p *parser) advance() {
+	if p.token, p.scanErr = p.next(); p.scanErr != nil {
+		p.token = token{kind: tokenEOF}
+	}
 }
 
 // atPunct reports whether the next token is the punctuation s.
 func (p *parser) atPunct(s string) bool { return p.token.kind == tokenPunct && p.token.text == s }
+
+// accept consumes the punctuation s and reports whether it was present.
+func (p *parser) accept(s string) bool {
+	ok := p.atPunct(s)
+	if ok {
+		p.advance()
+	}
+	return ok
+}
 
 // parseObject parses the members of v up to the closing delimiter, or to the end of the
 // input if closing is "".
@@ -76,18 +86,14 @@ func (p *parser) parseObject(v *Value, closing string, depth int) error {
 		case p.token.kind == tokenEOF && closing == "":
 			return nil
 		case p.token.kind == tokenEOF:
-			return errorAt(p.token.offset, "missing %s: the last block is not closed", closing)
-		case closing != "" && p.atPunct(closing):
-			return p.advance()
+			return ErrorAt(p.token.offset, "missing %s: the last block is not closed", closing)
+		case closing != "" && p.accept(closing):
+			return nil
 		}
 		if err := p.parseMember(v, depth); err != nil {
 			return err
 		}
-		if p.atPunct(",") {
-			if err := p.advance(); err != nil {
-				return err
-			}
-		}
+		p.accept(",")
 	}
 }
 
@@ -99,33 +105,26 @@ func (p *parser) parseMember(v *Value, depth int) error {
 			return p.checkDepth(p.token.offset, len(keys))
 		}
 		keys = append(keys, p.token)
-		if err := p.advance(); err != nil {
-			return err
-		}
+		p.advance()
 	}
 	switch {
 	case len(keys) == 0:
-		return errorAt(p.token.offset, "expected a key, found %v", p.token)
+		return ErrorAt(p.token.offset, "expected a key, found %v", p.token)
 	case p.atPunct("{"):
 		offset := p.token.offset
 		if err := p.checkDepth(offset, depth+len(keys)); err != nil {
 			return err
 		}
-		if err := p.advance(); err != nil {
-			return err
-		}
+		p.advance()
 		block := &Value{Kind: Object, Offset: offset, Block: true}
 		p.addBlock(v, keys, block)
 		return p.parseObject(block, "}", depth+len(keys))
-	case len(keys) == 1 && (p.atPunct("=") || p.atPunct(":")):
-		if err := p.advance(); err != nil {
-			return err
-		}
+	case len(keys) == 1 && (p.accept("=") || p.accept(":")):
 		value, err := p.parseValue(depth + 1)
 		v.Members = append(v.Members, Member{keys[0].text, keys[0].offset, value})
 		return err
 	}
-	return errorAt(p.token.offset, "expected = or { after %q, found %v", keys[len(keys)-1].text, p.token)
+	return ErrorAt(p.token.offset, "expected = or { after %q, found %v", keys[len(keys)-1].text, p.token)
 }
 
 // addBlock inserts a block into v in its JSON form: repeated blocks with the same key
@@ -160,7 +159,7 @@ func (p *parser) addBlock(v *Value, keys []token, block *Value) {
 
 func (p *parser) checkDepth(offset, depth int) error {
 	if depth > MaxDepth {
-		return errorAt(offset, "objects and lists are nested more than %d levels deep", MaxDepth)
+		return ErrorAt(offset, "objects and lists are nested more than %d levels deep", MaxDepth)
 	}
 	return nil
 }
@@ -179,13 +178,14 @@ func (p *parser) parseValue(depth int) (*Value, error) {
 	case t.kind == tokenWord && t.text == "null":
 		v.Text = ""
 	case t.kind == tokenWord:
-		return nil, errorAt(t.offset, "strings must be in double quotes: %q", t.text)
+		return nil, ErrorAt(t.offset, "strings must be in double quotes: %q", t.text)
 	case p.atPunct("{"), p.atPunct("["):
 		return p.parseComposite(depth)
 	default:
-		return nil, errorAt(t.offset, "expected a value, found %v", t)
+		return nil, ErrorAt(t.offset, "expected a value, found %v", t)
 	}
-	return v, p.advance()
+	p.advance()
+	return v, nil
 }
 
 // parseComposite parses an object in braces or a list in brackets.
@@ -194,29 +194,19 @@ func (p *parser) parseComposite(depth int) (*Value, error) {
 	if err := p.checkDepth(v.Offset, depth); err != nil {
 		return nil, err
 	}
-	isList := p.atPunct("[")
-	if err := p.advance(); err != nil {
-		return nil, err
-	}
-	if !isList {
+	if p.accept("{") {
 		return v, p.parseObject(v, "}", depth)
 	}
 	v.Kind = List
-	for !p.atPunct("]") {
+	for p.advance(); !p.accept("]"); {
 		item, err := p.parseValue(depth + 1)
 		if err != nil {
 			return nil, err
 		}
 		v.Items = append(v.Items, item)
-		if p.atPunct("]") {
-			break
-		}
-		if !p.atPunct(",") {
-			return nil, errorAt(p.token.offset, "expected a comma or ] in the list, found %v", p.token)
-		}
-		if err := p.advance(); err != nil {
-			return nil, err
+		if !p.accept(",") && !p.atPunct("]") {
+			return nil, ErrorAt(p.token.offset, "expected a comma or ] in the list, found %v", p.token)
 		}
 	}
-	return v, p.advance()
+	return v, nil
 }

@@ -46,10 +46,6 @@ type scanner struct {
 	json bool // JSON mode, in which ${ has no special meaning
 }
 
-func errorAt(offset int, format string, args ...any) error {
-	return &Error{offset, fmt.Sprintf(format, args...)}
-}
-
 // next returns the next token.
 func (s *scanner) next() (token, error) {
 	if err := s.skipSpace(); err != nil {
@@ -73,12 +69,12 @@ func (s *scanner) next() (token, error) {
 		t, err := s.scanNumber()
 		return token{tokenNumber, start, t}, err
 	case c == '\'':
-		return token{}, errorAt(start, "strings must be in double quotes")
+		return token{}, ErrorAt(start, "strings must be in double quotes")
 	}
 	n := len(rest) - len(strings.TrimLeftFunc(rest, isWordRune))
 	if n == 0 {
 		r, _ := utf8.DecodeRuneInString(rest)
-		return token{}, errorAt(start, "unexpected %q", r)
+		return token{}, ErrorAt(start, "unexpected %q", r)
 	}
 	s.pos += n
 	return token{tokenWord, start, rest[:n]}, nil
@@ -101,7 +97,7 @@ func (s *scanner) skipSpace() error {
 		case strings.HasPrefix(rest, "/*"):
 			n := strings.Index(rest[2:], "*/")
 			if n < 0 {
-				return errorAt(s.pos, "unterminated comment")
+				return ErrorAt(s.pos, "unterminated comment")
 			}
 			s.pos += n + 4
 		default:
@@ -125,7 +121,7 @@ func (s *scanner) scanQuoted() (string, error) {
 		rest := s.text[s.pos:]
 		switch c := rest[0]; {
 		case c == '\n' && depth == 0:
-			return "", errorAt(start, "newline in string; write multi-line strings as <<EOF ... EOF")
+			return "", ErrorAt(start, "newline in string; write multi-line strings as <<EOF ... EOF")
 		case !s.json && strings.HasPrefix(rest, "${"):
 			depth++
 			b.WriteString("${")
@@ -141,7 +137,7 @@ func (s *scanner) scanQuoted() (string, error) {
 		case c == '\\':
 			r, n, err := unescape(rest)
 			if err != nil {
-				return "", errorAt(s.pos, "%v", err)
+				return "", ErrorAt(s.pos, "%v", err)
 			}
 			b.WriteString(r)
 			s.pos += n
@@ -150,7 +146,7 @@ func (s *scanner) scanQuoted() (string, error) {
 		b.WriteByte(rest[0])
 		s.pos++
 	}
-	return "", errorAt(start, "unterminated string")
+	return "", ErrorAt(start, "unterminated string")
 }
 
 // unescape decodes the escape sequence at the start of s and returns its value and
@@ -189,7 +185,7 @@ func (s *scanner) scanHeredoc() (string, error) {
 	first, rest, ok := strings.Cut(s.text[s.pos+2:], "\n")
 	delimiter, indented := strings.CutPrefix(strings.TrimSpace(first), "-")
 	if !ok || delimiter == "" || strings.TrimLeftFunc(delimiter, isWordRune) != "" {
-		return "", errorAt(start, "<< must be followed by a word and a newline; the same word on its own line ends the heredoc")
+		return "", ErrorAt(start, "<< must be followed by a word and a newline; the same word on its own line ends the heredoc")
 	}
 	var lines []string
 	for pos := len(s.text) - len(rest); pos < len(s.text); {
@@ -205,7 +201,7 @@ func (s *scanner) scanHeredoc() (string, error) {
 		lines = append(lines, trimmed+"\n")
 		pos += len(line) + 1
 	}
-	return "", errorAt(start, "unterminated heredoc: expected a line containing only %s", delimiter)
+	return "", ErrorAt(start, "unterminated heredoc: expected a line containing only %s", delimiter)
 }
 
 // unindent removes indent from every line, provided that all nonblank lines start with
@@ -235,5 +231,5 @@ func (s *scanner) scanNumber() (string, error) {
 	if f, err := strconv.ParseFloat(digits, 64); err == nil && !strings.ContainsAny(digits, "xXpP_") {
 		return strconv.FormatFloat(f, 'g', -1, 64), nil
 	}
-	return "", errorAt(start, "%.60q is not a number; strings and durations such as \"30s\" must be in double quotes", digits)
+	return "", ErrorAt(start, "%.60q is not a number; strings and durations such as \"30s\" must be in double quotes", digits)
 }

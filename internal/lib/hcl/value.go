@@ -90,4 +90,9 @@ type Error struct {
 	Problem string
 }
 
+// ErrorAt returns an [*Error] at an offset in the input.
+func ErrorAt(offset int, format string, args ...any) error {
+	return &Error{offset, fmt.Sprintf(format, args...)}
+}
+
 func (e *Error) Error() string { return e.Problem }
