@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"praetor/catalog"
 	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/loop"
 	"praetor/internal/agent/services"
@@ -244,6 +243,3 @@ func (d *driver) prepareShutdown(ctx context.Context) {
 	case <-d.Done:
 	}
 }
-
-// catalog returns the latest catalog that this server has applied.
-func (d *driver) catalog() *catalog.State { return d.core.View().Catalog }
