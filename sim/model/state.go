@@ -276,6 +276,8 @@ func equivalentValues(a, b reflect.Value) bool {
 		return b.IsValid() && all(a.NumField(), reflect.Value.Field)
 	case reflect.Slice:
 		return a.Len() == b.Len() && all(a.Len(), reflect.Value.Index)
+	case reflect.Func: // never part of a command
+		return a.IsNil() && b.IsNil()
 	case reflect.Map:
 		return a.Len()+b.Len() == 0 || reflect.DeepEqual(a.Interface(), b.Interface())
 	}
