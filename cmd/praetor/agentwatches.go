@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -75,22 +76,17 @@ func (w *watchManager) watch(ctx context.Context, def config.Watch) {
 	log := w.log.With("type", def.Type)
 	clientConfig := w.clientConfig
 	clientConfig.Token, clientConfig.Datacenter, clientConfig.Stale = def.Token, def.Datacenter, def.Stale
-	c, err := client.New(clientConfig)
-	if err != nil {
-		log.Error("agent: cannot start a watch", "error", err)
-		return
-	}
 	o := watchOptions{
 		kind: def.Type, key: def.Key, prefix: def.Prefix, service: def.Service, tags: def.Tags, state: def.State,
 		event: def.Event, passingOnly: def.PassingOnly, shell: def.Shell != "", filter: def.Filter,
 	}
-	read, err := o.reader(c)
-	if err != nil {
+	c, err := client.New(clientConfig)
+	if err := cmp.Or(err, o.validate()); err != nil {
 		log.Error("agent: cannot start a watch", "error", err)
 		return
 	}
 	lastDenial := "" // last permission error logged
-	for s, err := range o.states(ctx, read) {
+	for s, err := range o.states(ctx, c) {
 		var output prefixBuffer
 		if err == nil && lastDenial != "" {
 			lastDenial = ""

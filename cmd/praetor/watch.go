@@ -53,12 +53,7 @@ agent is unreachable, the watch keeps retrying.`,
 		fs.StringVar(&o.event, "name", "", "event `name`, for -type=event (default: all events)")
 		fs.StringVar(&o.filter, "filter", "", "for nodes, services and checks, include only those that match this\n`expression`")
 		fs.BoolVar(&o.shell, "shell", true, "run the command in a shell")
-		return func(ctx context.Context, c *invocation) error {
-			if err := checkWatchFlags(ctx, c, o.kind); err != nil {
-				return err
-			}
-			return watch(ctx, c, o)
-		}
+		return o.run
 	},
 }
 
@@ -73,7 +68,7 @@ var watchSelectors = map[string][]string{
 func checkWatchFlags(ctx context.Context, c *invocation, kind string) error {
 	allowed, ok := watchSelectors[kind]
 	if !ok {
-		return nil // reader reports it
+		return nil // validate reports it
 	}
 	others := slices.Concat(slices.Collect(maps.Values(watchSelectors))...)
 	others = slices.DeleteFunc(others, func(name string) bool { return slices.Contains(allowed, name) })
@@ -98,17 +93,13 @@ type watchOptions struct {
 	passingOnly, shell bool
 }
 
-// A stateReader reads the current state of the watched data.
-type stateReader = func(context.Context, client.QueryOptions) (any, client.QueryMeta, error)
-
-func watch(ctx context.Context, c *invocation, o watchOptions) error {
-	read, err := o.reader(c.client)
-	if err != nil {
+func (o *watchOptions) run(ctx context.Context, c *invocation) error {
+	if err := cmp.Or(checkWatchFlags(ctx, c, o.kind), o.validate()); err != nil {
 		return err
 	}
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	for v, err := range o.states(ctx, read) {
+	for v, err := range o.states(ctx, c.client) {
 		var apiErr *client.Error
 		switch {
 		case err != nil && (len(c.args) == 0 || errors.As(err, &apiErr) && apiErr.Status < 500 && apiErr.Status != 429):
@@ -139,10 +130,10 @@ func (s watchState) json() ([]byte, error) {
 }
 
 // states yields the current state, and then the state after each change.
-func (o watchOptions) states(ctx context.Context, read stateReader) iter.Seq2[watchState, error] {
+func (o watchOptions) states(ctx context.Context, c *client.Client) iter.Seq2[watchState, error] {
 	var index uint64 // index of the latest response
 	query := func(ctx context.Context, q client.QueryOptions) (any, client.QueryMeta, error) {
-		v, meta, err := read(ctx, q)
+		v, meta, err := o.read(ctx, c, q)
 		index = meta.Index
 		return v, meta, err
 	}
@@ -188,60 +179,44 @@ func (o watchOptions) runHandler(ctx context.Context, c *invocation, s watchStat
 // as process 1 in a container does.
 var adoptsOrphans = os.Getpid() == 1
 
-// reader returns the stateReader for -type.
-func (o watchOptions) reader(c *client.Client) (stateReader, error) {
-	require := func(option, value string) error {
-		if value == "" {
-			return usageError(fmt.Sprintf("-type=%s requires -%s", o.kind, option))
-		}
-		return nil
+// validate checks that the options select something to watch.
+func (o watchOptions) validate() error {
+	switch {
+	case o.kind == "":
+		return usageError("-type is required")
+	case watchSelectors[o.kind] == nil:
+		return usageError(fmt.Sprintf(
+			"invalid -type=%s: expected key, keyprefix, services, nodes, service, checks or event", o.kind))
+	case o.kind == "key" && o.key == "":
+		return usageError("-type=key requires -key")
+	case o.kind == "keyprefix" && o.prefix == "":
+		return usageError("-type=keyprefix requires -prefix")
+	case o.kind == "service" && o.service == "":
+		return usageError("-type=service requires -service")
+	case o.kind == "checks" && o.service != "" && o.state != "":
+		return usageError("cannot specify both -service and -state")
 	}
+	return nil
+}
+
+// read returns the current state of the watched data. The options must be valid.
+func (o watchOptions) read(ctx context.Context, c *client.Client, q client.QueryOptions) (any, client.QueryMeta, error) {
 	switch o.kind {
 	case "key":
-		return asStateReader(func(ctx context.Context, q client.QueryOptions) (any, client.QueryMeta, error) {
-			e, meta, err := c.KV.Get(ctx, o.key, q)
-			return e, meta, err
-		}), require("key", o.key)
+		return c.KV.Get(ctx, o.key, q)
 	case "keyprefix":
-		return asStateReader(func(ctx context.Context, q client.QueryOptions) (any, client.QueryMeta, error) {
-			list, meta, err := c.KV.List(ctx, o.prefix, q)
-			return list, meta, err
-		}), require("prefix", o.prefix)
+		return c.KV.List(ctx, o.prefix, q)
 	case "services":
-		return asStateReader(c.Catalog.Services), nil
+		return c.Catalog.Services(ctx, q)
 	case "nodes":
-		return asStateReader(c.Catalog.Nodes), nil
+		return c.Catalog.Nodes(ctx, q)
 	case "service":
-		return asStateReader(func(ctx context.Context, q client.QueryOptions) ([]api.ServiceEntry, client.QueryMeta, error) {
-			return c.Health.ServiceWithTags(ctx, o.service, o.tags, o.passingOnly, q)
-		}), require("service", o.service)
-	case "checks":
-		return o.checksReader(c)
+		return c.Health.ServiceWithTags(ctx, o.service, o.tags, o.passingOnly, q)
 	case "event":
-		return asStateReader(func(ctx context.Context, q client.QueryOptions) ([]api.UserEvent, client.QueryMeta, error) {
-			return c.Event.List(ctx, o.event, q)
-		}), nil
-	case "":
-		return nil, usageError("-type is required")
+		return c.Event.List(ctx, o.event, q)
 	}
-	return nil, usageError(fmt.Sprintf("invalid -type=%s: expected key, keyprefix, services, nodes, service, checks or event", o.kind))
-}
-
-func (o watchOptions) checksReader(c *client.Client) (stateReader, error) {
-	switch {
-	case o.service != "" && o.state != "":
-		return nil, usageError("cannot specify both -service and -state")
-	case o.service != "":
-		return asStateReader(func(ctx context.Context, q client.QueryOptions) ([]api.Check, client.QueryMeta, error) {
-			return c.Health.Checks(ctx, o.service, q)
-		}), nil
+	if o.service != "" {
+		return c.Health.Checks(ctx, o.service, q)
 	}
-	return asStateReader(func(ctx context.Context, q client.QueryOptions) ([]api.Check, client.QueryMeta, error) {
-		return c.Health.State(ctx, cmp.Or(o.state, "any"), q)
-	}), nil
-}
-
-// asStateReader adapts a client method to a stateReader.
-func asStateReader[T any](read func(context.Context, client.QueryOptions) (T, client.QueryMeta, error)) stateReader {
-	return func(ctx context.Context, o client.QueryOptions) (any, client.QueryMeta, error) { return read(ctx, o) }
+	return c.Health.State(ctx, cmp.Or(o.state, "any"), q)
 }
