@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -19,7 +20,7 @@ import (
 type command struct {
 	name     string // one or more words, such as "kv get"
 	usage    string // the options, if some are required; the default is "[options]"
-	args     string // the positional arguments, such as "KEY [DATA]"; if "", any are rejected
+	args     string // the positional arguments, such as "KEY [DATA]"; execute enforces "" and "FILE"
 	synopsis string // one-line summary for command lists
 	about    string // help text, with an example
 
@@ -52,6 +53,7 @@ type invocation struct {
 	streams
 	args   []string       // positional arguments
 	flags  *flag.FlagSet  // already parsed
+	conn   connection     // unused by a local command
 	client *client.Client // nil for a local command
 	json   bool           // -format=json
 
@@ -67,11 +69,11 @@ func (e usageError) Error() string { return string(e) }
 // not mark its lines. Text from an agent must be escaped before it becomes part of one.
 type multilineError struct{ error }
 
-// errNegativeResult makes a command exit with exitNegativeResult and print no error.
-var errNegativeResult = errors.New("nothing matched")
-
 // exitCode makes a command exit with that code and print no error.
 type exitCode int
+
+// errNegativeResult means that the command ran, but the result is negative, such as no match.
+const errNegativeResult exitCode = 2
 
 func (e exitCode) Error() string { return fmt.Sprintf("exit status %d", int(e)) }
 
@@ -80,44 +82,40 @@ func (cmd command) run(ctx context.Context, args []string, s streams) int {
 	if cmd.runRaw != nil {
 		return cmd.runRaw(ctx, args, s)
 	}
-	fs := flag.NewFlagSet(cmd.name, flag.ContinueOnError)
-	fs.SetOutput(io.Discard)
-	inv := &invocation{streams: s, flags: fs}
-	act := cmd.defineFlags(inv)
-	var conn connection
+	c := &invocation{streams: s, flags: flag.NewFlagSet(cmd.name, flag.ContinueOnError)}
+	return cmd.report(c, cmd.execute(ctx, c, args))
+}
+
+func (cmd command) execute(ctx context.Context, c *invocation, args []string) error {
+	c.flags.SetOutput(io.Discard)
+	act := cmd.defineFlags(c)
 	if !cmd.local {
-		conn.register(fs, cmd.scope)
+		c.conn.register(c.flags, cmd.scope)
 	}
-	err := fs.Parse(args)
+	err := c.flags.Parse(args)
+	c.args = c.flags.Args()
 	switch {
 	case errors.Is(err, flag.ErrHelp):
-		s.stdout.printf("%s", escaped(cmd.help(fs)))
-		return exitOK
+		c.stdout.printf("%s", escaped(cmd.help(c.flags)))
+		return nil
 	case err != nil:
-		return cmd.report(usageError(err.Error()), conn, s)
-	case cmd.args == "" && fs.NArg() > 0:
+		return usageError(err.Error())
+	case cmd.args == "" && len(c.args) > 0:
 		// Parsing stops at the first positional argument, so later flags would be ignored.
 		// The message omits the argument, which may be a secret.
-		return cmd.report(usageError("this command takes options only, not arguments"), conn, s)
-	}
-	inv.args = fs.Args()
-	if !cmd.local {
-		if err := conn.checkTenant(inv); err != nil {
-			return cmd.report(usageError(err.Error()), conn, s)
+		return usageError("this command takes options only, not arguments")
+	case !cmd.local:
+		if err := c.conn.configure(c, cmd.scope); err != nil {
+			return usageError(err.Error())
 		}
-		if inv.tokenOrigin, err = conn.findToken(fs); err != nil {
-			return cmd.report(usageError(err.Error()), conn, s)
-		}
-		if inv.client, err = conn.newClient(fs); err != nil {
-			return cmd.report(usageError(err.Error()), conn, s)
-		}
-		conn.warnIgnored(inv, cmd.scope)
-		conn.address = inv.client.Address()
-		if err := inv.checkDatacenter(ctx, cmd.scope); err != nil {
-			return cmd.report(err, conn, s)
+		if err := c.checkDatacenter(ctx, cmd.scope); err != nil {
+			return err
 		}
 	}
-	return cmd.report(act(ctx, inv), conn, s)
+	if cmd.args == "FILE" && len(c.args) != 1 {
+		return usageError("expected exactly one file name")
+	}
+	return act(ctx, c)
 }
 
 // defineFlags defines the command's own flags, and returns the function to run.
@@ -159,23 +157,20 @@ func rejectEmptyFlags(fs *flag.FlagSet, names ...string) (err error) {
 }
 
 // report prints err, if it is not nil, and returns the corresponding exit code.
-func (cmd command) report(err error, conn connection, s streams) int {
-	var usage usageError
+func (cmd command) report(c *invocation, err error) int {
 	var code exitCode
 	switch {
 	case err == nil:
 		return exitOK
-	case errors.Is(err, errNegativeResult):
-		return exitNegativeResult
 	case errors.As(err, &code):
 		return int(code)
-	case errors.As(err, &usage):
-		s.stderr.printf("praetor %s: %v\n%s\nRun 'praetor %[1]s -h' for help.\n",
+	case errors.As(err, new(usageError)):
+		c.stderr.printf("praetor %s: %v\n%s\nRun 'praetor %[1]s -h' for help.\n",
 			cmd.name, redact.Error(err), cmd.usageLine())
 	case errors.As(err, new(multilineError)):
-		s.stderr.println("Error!", escapeLines("", redact.Text(err.Error())))
+		c.stderr.println("Error!", escapeLines("", redact.Text(err.Error())))
 	default:
-		s.stderr.println("Error!", quote(redact.Text(conn.explain(err))))
+		c.stderr.println("Error!", quote(redact.Text(c.conn.explain(err))))
 	}
 	return cmp.Or(cmd.failureCode, exitFailed)
 }
@@ -196,20 +191,12 @@ func (cmd command) help(fs *flag.FlagSet) string {
 		}
 	})
 	listed.PrintDefaults()
-	text := cmd.usageLine() + "\n\n" + indent(cmd.about) + "\n"
+	about := nonEmptyLinePattern.ReplaceAllString(strings.TrimSpace(cmd.about), "  $0")
+	text := cmd.usageLine() + "\n\n" + about + "\n"
 	if options.Len() > 0 {
 		text += "\nOptions (with one or two dashes):\n" + options.String()
 	}
 	return text
 }
 
-// indent indents every non-empty line by two spaces.
-func indent(s string) string {
-	lines := strings.Split(strings.TrimSpace(s), "\n")
-	for i, l := range lines {
-		if l != "" {
-			lines[i] = "  " + l
-		}
-	}
-	return strings.Join(lines, "\n")
-}
+var nonEmptyLinePattern = regexp.MustCompile(`.+`)

@@ -78,8 +78,17 @@ func (c *connection) checkTenant(inv *invocation) error {
 	return nil
 }
 
-// warnIgnored warns about the connection flags that have no effect.
-func (c *connection) warnIgnored(inv *invocation, s scope) {
+// configure gives inv a client, and warns about the connection flags that have no effect.
+func (c *connection) configure(inv *invocation, s scope) (err error) {
+	if err := c.checkTenant(inv); err != nil {
+		return err
+	}
+	if inv.tokenOrigin, err = c.findToken(inv.flags); err != nil {
+		return err
+	}
+	if inv.client, err = c.newClient(inv.flags); err != nil {
+		return err
+	}
 	// An agent answers for itself without a leader, which is all that -stale asks for.
 	if !c.honorsStale && s != ownAgent && s != allDatacenters {
 		inv.warnIgnored("on this command", "stale")
@@ -93,6 +102,8 @@ func (c *connection) warnIgnored(inv *invocation, s scope) {
 	if !inv.client.UsesTLS() {
 		inv.warnIgnored("because the address does not start with https://", "ca-file", "ca-path", "client-cert", "client-key", "tls-server-name")
 	}
+	c.address = inv.client.Address()
+	return nil
 }
 
 // anonymousSecret selects the anonymous token. A request with no token at all would use
@@ -188,13 +199,11 @@ func (c *connection) explain(err error) string {
 // rootCause returns the innermost cause of a failed request, such as "connection
 // refused".
 func rootCause(err error) error {
-	var syscallErr *os.SyscallError
-	var dnsErr *net.DNSError
-	switch {
-	case errors.As(err, &syscallErr):
-		return syscallErr.Err
-	case errors.As(err, &dnsErr):
-		return dnsErr
+	if e, ok := errors.AsType[*os.SyscallError](err); ok {
+		return e.Err
+	}
+	if e, ok := errors.AsType[*net.DNSError](err); ok {
+		return e
 	}
 	return err
 }

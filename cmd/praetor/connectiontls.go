@@ -23,12 +23,11 @@ type tlsOptions struct {
 	cert, key      string // client certificate and key
 	serverName     string // server name expected in the agent's certificate
 
-	certRequested *atomic.Bool // the agent requested a client certificate
+	certRequested atomic.Bool // the agent requested a client certificate
 }
 
 // register defines the flags. They are hidden to keep each command's help short.
 func (o *tlsOptions) register(fs *flag.FlagSet) {
-	o.certRequested = new(atomic.Bool)
 	fs.StringVar(&o.caFile, "ca-file", "", "")
 	fs.StringVar(&o.caPath, "ca-path", "", "")
 	fs.StringVar(&o.cert, "client-cert", "", "")
@@ -95,7 +94,7 @@ func (o *tlsOptions) advice(err error) string {
 		return "Pass one of the certificate's names with -tls-server-name, or add this host to the certificate"
 	case errors.As(err, new(x509.CertificateInvalidError)):
 		return "The agent needs a new certificate"
-	case o.certRequested != nil && o.certRequested.Load(), strings.Contains(err.Error(), "tls: certificate required"):
+	case o.certRequested.Load(), strings.Contains(err.Error(), "tls: certificate required"):
 		// In TLS 1.3, the rejection arrives after the handshake, often as a broken
 		// connection.
 		return "The agent requires a client certificate signed by its CA: check -client-cert and -client-key"

@@ -84,14 +84,8 @@ type keyringOptions struct {
 }
 
 func (k *keyringOptions) run(ctx context.Context, c *invocation) error {
-	actions := 0
-	for _, isSet := range []bool{k.list, k.listPrimary, k.install != "", k.use != "", k.remove != ""} {
-		if isSet {
-			actions++
-		}
-	}
 	switch {
-	case actions != 1:
+	case len(c.changedFlags("list", "list-primary", "install", "use", "remove")) != 1:
 		return usageError("exactly one of -list, -list-primary, -install, -use and -remove is required")
 	case k.localOnly && !k.list && !k.listPrimary:
 		return usageError("-local-only requires -list or -list-primary: key changes always apply to all datacenters")

@@ -182,55 +182,37 @@ Locking: -acquire locks the key with a session (see 'session create'), and
 
     $ praetor kv put -acquire -session=adf4238a-... redis/leader host1`,
 	options: func(fs *flag.FlagSet) action {
-		flags := fs.Uint64("flags", 0, "application-defined `number` to store with the value")
-		cas := fs.Bool("cas", false, "write only if the key's ModifyIndex equals -modify-index")
-		index := fs.Uint64("modify-index", 0, "expected `index` for -cas; 0 means the key must not exist")
-		decode := fs.Bool("base64", false, "decode the data from base64 before writing")
-		acquire := fs.Bool("acquire", false, "acquire the key's lock with -session, and write only on success")
-		release := fs.Bool("release", false, "release the key's lock held by -session, and write")
-		session := fs.String("session", "", "`ID` of the session for -acquire and -release")
-		return func(ctx context.Context, c *invocation) error {
-			mode, err := putMode(*cas, *acquire, *release, *session)
-			if err != nil {
-				return err
-			}
-			if isFlagSet(fs, "modify-index") && !*cas {
-				return usageError("-modify-index requires -cas; otherwise the key would be written regardless of its index")
-			}
-			e := kv.Entry{Flags: *flags, ModifyIndex: *index, Session: *session}
-			// The key's flags mark it as a lock, so acquiring or releasing it manually
-			// must preserve them.
-			keepFlags := (*acquire || *release) && !isFlagSet(fs, "flags")
-			return kvPut(ctx, c, e, mode, *decode, keepFlags)
-		}
+		var o kvPutOptions
+		fs.Uint64Var(&o.entry.Flags, "flags", 0, "application-defined `number` to store with the value")
+		fs.BoolVar(&o.cas, "cas", false, "write only if the key's ModifyIndex equals -modify-index")
+		fs.Uint64Var(&o.entry.ModifyIndex, "modify-index", 0, "expected `index` for -cas; 0 means the key must not exist")
+		fs.BoolVar(&o.base64, "base64", false, "decode the data from base64 before writing")
+		fs.BoolVar(&o.acquire, "acquire", false, "acquire the key's lock with -session, and write only on success")
+		fs.BoolVar(&o.release, "release", false, "release the key's lock held by -session, and write")
+		fs.StringVar(&o.entry.Session, "session", "", "`ID` of the session for -acquire and -release")
+		return o.put
 	},
 }
 
-// putMode returns "cas", "acquire" or "release" according to which flag is set, or ""
-// if none is.
-func putMode(cas, acquire, release bool, session string) (mode string, err error) {
-	for _, m := range []struct {
-		on   bool
-		name string
-	}{{cas, "cas"}, {acquire, "acquire"}, {release, "release"}} {
-		switch {
-		case m.on && mode != "":
-			return "", usageError(fmt.Sprintf("cannot specify both -%s and -%s", mode, m.name))
-		case m.on:
-			mode = m.name
-		}
-	}
-	if (acquire || release) != (session != "") {
-		return "", usageError("-session must be used together with -acquire or -release")
-	}
-	return mode, nil
+type kvPutOptions struct {
+	entry                         kv.Entry
+	cas, acquire, release, base64 bool
 }
 
-func kvPut(ctx context.Context, c *invocation, e kv.Entry, mode string, decode, keepFlags bool) error {
-	if len(c.args) > 2 {
+func (o *kvPutOptions) put(ctx context.Context, c *invocation) (err error) {
+	e, locking := o.entry, o.acquire || o.release
+	switch {
+	case o.cas && locking:
+		return usageError("cannot specify both -cas and -" + c.changedFlags("acquire", "release")[0])
+	case o.acquire && o.release:
+		return usageError("cannot specify both -acquire and -release")
+	case locking != (e.Session != ""):
+		return usageError("-session must be used together with -acquire or -release")
+	case isFlagSet(c.flags, "modify-index") && !o.cas:
+		return usageError("-modify-index requires -cas; otherwise the key would be written regardless of its index")
+	case len(c.args) > 2:
 		return usageError(fmt.Sprintf("expected a key and a value, got %d arguments: quote the value if it contains spaces", len(c.args)))
 	}
-	var err error
 	if e.Key, err = keyArgument(c.args[:min(len(c.args), 1)], false); err != nil {
 		return err
 	}
@@ -242,12 +224,14 @@ func kvPut(ctx context.Context, c *invocation, e kv.Entry, mode string, decode, 
 			return err
 		}
 	}
-	if decode {
+	if o.base64 {
 		if e.Value, err = base64.StdEncoding.DecodeString(string(e.Value)); err != nil {
 			return fmt.Errorf("decode the data: %w", err)
 		}
 	}
-	if keepFlags {
+	// The key's flags mark it as a lock, so acquiring or releasing it manually must
+	// preserve them.
+	if locking && !isFlagSet(c.flags, "flags") {
 		old, _, err := c.client.KV.Get(ctx, e.Key, client.QueryOptions{})
 		if err != nil {
 			return err
@@ -257,15 +241,13 @@ func kvPut(ctx context.Context, c *invocation, e kv.Entry, mode string, decode, 
 		}
 	}
 	write, successMsg, failureMsg := c.client.KV.CAS, "Data written to", "CAS failed"
-	switch mode {
-	case "":
-		write = func(ctx context.Context, e kv.Entry) (bool, error) {
-			return true, c.client.KV.Put(ctx, e.Key, e.Value, e.Flags)
-		}
-	case "acquire":
+	switch {
+	case o.acquire:
 		write, successMsg, failureMsg = c.client.KV.Acquire, "Lock acquired on", "another session holds the lock, or its lock-delay has not expired"
-	case "release":
+	case o.release:
 		write, successMsg, failureMsg = c.client.KV.Release, "Lock released on", "the session does not hold the lock"
+	case !o.cas:
+		return c.confirm(c.client.KV.Put(ctx, e.Key, e.Value, e.Flags), "Success! %s: %s\n", successMsg, e.Key)
 	}
 	ok, err := write(ctx, e)
 	if err == nil && !ok {

@@ -83,10 +83,9 @@ func newStreams(stdin io.Reader, stdout, stderr io.Writer) streams {
 
 // Exit codes, which match Consul's.
 const (
-	exitOK             = 0
-	exitFailed         = 1   // the command failed, or the command line is wrong
-	exitNegativeResult = 2   // the command ran, but the result is negative, such as no match
-	exitUnknown        = 127 // the command does not exist
+	exitOK      = 0
+	exitFailed  = 1   // the command failed, or the command line is wrong
+	exitUnknown = 127 // the command does not exist
 )
 
 func main() {
@@ -196,15 +195,9 @@ func printOverview(out output) {
 	out.printf("\nRun 'praetor COMMAND -h' for subcommands, options and examples.\n")
 }
 
-// topLevelNames returns the distinct first words of all commands.
+// topLevelNames returns the distinct first words of all commands, which are listed by group.
 func topLevelNames() []string {
-	var names []string
-	for _, c := range commands() {
-		if first := strings.Fields(c.name)[0]; !slices.Contains(names, first) {
-			names = append(names, first)
-		}
-	}
-	return names
+	return slices.Compact(mapToStrings(commands(), func(c command) string { return strings.Fields(c.name)[0] }))
 }
 
 // didYouMean returns a sentence that suggests the name most similar to word, or

@@ -59,11 +59,7 @@ Shows a session, including the checks whose failure invalidates it.
     Behavior   release
 
 Exits with status 2 if the session does not exist.`,
-	action: func(ctx context.Context, c *invocation) error {
-		id, err := sessionArgument(c)
-		if err != nil {
-			return err
-		}
+	action: withSessionID(func(ctx context.Context, c *invocation, id string) error {
 		s, _, err := c.client.Session.Info(ctx, id, client.QueryOptions{})
 		switch {
 		case err != nil:
@@ -83,7 +79,7 @@ Exits with status 2 if the session does not exist.`,
 			{"TTL", orDash(s.TTL)}, {"LockDelay", s.LockDelay.String()}, {"Behavior", s.Behavior},
 		})
 		return nil
-	},
+	}),
 }
 
 var sessionCreateCommand = command{
@@ -134,11 +130,7 @@ Renews a session, which resets its TTL.
 With -every, keeps renewing until interrupted or the session is invalidated.`,
 	options: func(fs *flag.FlagSet) action {
 		every := fs.Duration("every", 0, "keep renewing at this interval; 0 means renew once")
-		return func(ctx context.Context, c *invocation) error {
-			id, err := sessionArgument(c)
-			if err != nil {
-				return err
-			}
+		return withSessionID(func(ctx context.Context, c *invocation, id string) error {
 			for {
 				if err := c.client.Session.Renew(ctx, id); err != nil {
 					return err
@@ -151,7 +143,7 @@ With -every, keeps renewing until interrupted or the session is invalidated.`,
 					return ctx.Err()
 				}
 			}
-		}
+		})
 	},
 }
 
@@ -165,20 +157,19 @@ keys are deleted. The locks cannot be reacquired until its lock-delay expires.
 
     $ praetor session destroy adf4238a-882b-9ddc-4a9d-5b6758e4159e
     Session destroyed: adf4238a-882b-9ddc-4a9d-5b6758e4159e`,
-	action: func(ctx context.Context, c *invocation) error {
-		id, err := sessionArgument(c)
-		if err != nil {
-			return err
-		}
+	action: withSessionID(func(ctx context.Context, c *invocation, id string) error {
 		return c.confirm(c.client.Session.Destroy(ctx, id), "Session destroyed: %s\n", id)
-	},
+	}),
 }
 
-func sessionArgument(c *invocation) (string, error) {
-	if len(c.args) != 1 || c.args[0] == "" {
-		return "", usageError(fmt.Sprintf("expected one session ID, got %d arguments", len(c.args)))
+// withSessionID returns the action of a command whose only argument is a session ID.
+func withSessionID(act func(ctx context.Context, c *invocation, id string) error) action {
+	return func(ctx context.Context, c *invocation) error {
+		if len(c.args) != 1 || c.args[0] == "" {
+			return usageError(fmt.Sprintf("expected one session ID, got %d arguments", len(c.args)))
+		}
+		return act(ctx, c, c.args[0])
 	}
-	return c.args[0], nil
 }
 
 // orDash returns s, or "-" if s is empty.

@@ -42,9 +42,6 @@ writes backup-0.1.0-dc1.snap:
 		stale := fs.Bool("stale", false, "allow any server to save its own state, even if there is no leader")
 		noHistory := fs.Bool("no-history", false, "leave out health and key history, which older releases cannot restore")
 		return func(ctx context.Context, c *invocation) error {
-			if len(c.args) != 1 {
-				return usageError("expected exactly one file name")
-			}
 			name, err := appendFilenameParts(ctx, c, c.args[0], *parts)
 			if err != nil {
 				return err
@@ -165,9 +162,6 @@ State that has a live owner is preserved: the servers, the agents' nodes and
 services, and sessions along with their locked keys, semaphores and prepared
 queries. The output lists everything that was preserved or skipped.`,
 	action: func(ctx context.Context, c *invocation) error {
-		if len(c.args) != 1 {
-			return usageError("expected exactly one file name")
-		}
 		notes, err := snapshotRestore(ctx, c, c.args[0])
 		if err == nil {
 			c.stdout.println("Restored snapshot")

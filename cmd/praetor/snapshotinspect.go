@@ -52,8 +52,6 @@ With -kvdetails, also shows the bytes used by keys and values, by prefix.
 		fs.StringVar(&o.prefix, "kvfilter", "", "with -kvdetails, include only keys with this `prefix`")
 		return func(_ context.Context, c *invocation) error {
 			switch {
-			case len(c.args) != 1:
-				return usageError("expected exactly one file name")
 			case !o.kvDetails && (o.depth != defaultKVDepth || o.prefix != ""):
 				return usageError("-kvdepth and -kvfilter require -kvdetails")
 			case o.depth < 1:

@@ -60,11 +60,9 @@ use to reach the agent over HTTPS.
 	options: func(fs *flag.FlagSet) action {
 		var o certOptions
 		o.register(fs, 365)
-		roles := map[string]*bool{
-			"server": fs.Bool("server", false, "create a certificate for a server (server.DC.DOMAIN)"),
-			"client": fs.Bool("client", false, "create a certificate for a client agent (client.DC.DOMAIN)"),
-			"cli":    fs.Bool("cli", false, "create a certificate for the CLI or other API clients (cli.DC.DOMAIN)"),
-		}
+		fs.Bool("server", false, "create a certificate for a server (server.DC.DOMAIN)")
+		fs.Bool("client", false, "create a certificate for a client agent (client.DC.DOMAIN)")
+		fs.Bool("cli", false, "create a certificate for the CLI or other API clients (cli.DC.DOMAIN)")
 		fs.StringVar(&o.dc, "dc", "dc1", "the agents' `datacenter`")
 		fs.StringVar(&o.node, "node", "", "with -server, add the name `NODE`.server.DC.DOMAIN")
 		fs.StringVar(&o.ca, "ca", "", "CA certificate `file` (default: DOMAIN-agent-ca.pem)")
@@ -72,16 +70,11 @@ use to reach the agent over HTTPS.
 		fs.Func("additional-dnsname", "additional DNS `name`; may be repeated", o.addName)
 		fs.Func("additional-ipaddress", "additional IP `address`; may be repeated", o.addIP)
 		return func(_ context.Context, c *invocation) error {
-			var chosen []string
-			for role, isSet := range roles {
-				if *isSet {
-					chosen = append(chosen, role)
-				}
-			}
-			if len(chosen) != 1 {
+			roles := c.changedFlags("server", "client", "cli")
+			if len(roles) != 1 {
 				return usageError("exactly one of -server, -client and -cli is required")
 			}
-			return o.createCert(c, chosen[0])
+			return o.createCert(c, roles[0])
 		}
 	},
 }

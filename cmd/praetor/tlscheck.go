@@ -33,15 +33,9 @@ short-lived certificate, within the last quarter of its lifetime.
 		server := fs.Bool("server", false, "check that the certificate is valid for server.DC.DOMAIN")
 		dc := fs.String("dc", "dc1", "the agents' `datacenter`")
 		domain := fs.String("domain", "consul", "the agents' `domain`")
-		var names []string
-		fs.Func("name", "check that the certificate is valid for this `name` or address;\nmay be repeated", func(s string) error {
-			names = append(names, s)
-			return nil
-		})
+		var names stringListFlag
+		fs.Var(&names, "name", "check that the certificate is valid for this `name` or address;\nmay be repeated")
 		return func(_ context.Context, c *invocation) error {
-			if len(c.args) != 1 {
-				return usageError("expected exactly one file name")
-			}
 			if *server {
 				names = append(names, pki.ServerName(*dc, *domain))
 			}
