@@ -81,20 +81,18 @@ secret to clear the token.
 
     $ praetor acl set-agent-token dns @dns.token
     ACL token "dns" set successfully`,
-	action: setAgentToken,
-}
-
-func setAgentToken(ctx context.Context, c *invocation) error {
-	if len(c.args) != 2 || uuidPattern.MatchString(c.args[0]) { // keep a misplaced secret out of the URL
-		return usageError("expected a token type followed by a secret, after the options")
-	}
-	secret, err := readSecret(c, c.args[1])
-	if err != nil {
-		return err
-	}
-	warnings, err := c.client.ACL.SetAgentToken(ctx, apiTokenType(c.args[0]), secret)
-	c.warn(warnings...)
-	return c.confirm(err, "ACL token %q set successfully\n", c.args[0])
+	action: func(ctx context.Context, c *invocation) error {
+		if len(c.args) != 2 || uuidPattern.MatchString(c.args[0]) { // keep a misplaced secret out of the URL
+			return usageError("expected a token type followed by a secret, after the options")
+		}
+		secret, err := readSecret(c, c.args[1])
+		if err != nil {
+			return err
+		}
+		warnings, err := c.client.ACL.SetAgentToken(ctx, apiTokenType(c.args[0]), secret)
+		c.warn(warnings...)
+		return c.confirm(err, "ACL token %q set successfully\n", c.args[0])
+	},
 }
 
 // apiTokenType converts a token type from the command line to its name in the API.
@@ -120,30 +118,28 @@ token can explain itself.
     $ praetor acl explain -as=dns service:read web`,
 	options: func(fs *flag.FlagSet) action {
 		as := fs.String("as", "", "explain the agent's own token of this `type`, such as dns or agent")
-		return func(ctx context.Context, c *invocation) error { return aclExplain(ctx, c, apiTokenType(*as)) }
-	},
-}
-
-func aclExplain(ctx context.Context, c *invocation, tokenType string) error {
-	q := client.Question{As: tokenType}
-	if len(c.args) > 0 {
-		q.Resource, q.Access, _ = strings.Cut(c.args[0], ":")
-		if q.Name = strings.Join(c.args[1:], ""); q.Access == "" || len(c.args) > 2 {
-			return usageError("expected RESOURCE:ACCESS [NAME] after the options, such as 'key:write app/config'")
+		return func(ctx context.Context, c *invocation) error {
+			q := client.Question{As: apiTokenType(*as)}
+			if len(c.args) > 0 {
+				q.Resource, q.Access, _ = strings.Cut(c.args[0], ":")
+				if q.Name = strings.Join(c.args[1:], ""); q.Access == "" || len(c.args) > 2 {
+					return usageError("expected RESOURCE:ACCESS [NAME] after the options, such as 'key:write app/config'")
+				}
+			}
+			e, err := c.client.ACL.Explain(ctx, q)
+			if *as == "" && c.tokenOrigin != "" {
+				e.Origin = c.tokenOrigin
+			}
+			err = c.show(e, err, func() {
+				formatExplanation(e).print(c.stdout, "")
+				c.warn(e.Warnings...)
+			})
+			if err == nil && e.Allow != nil && !*e.Allow {
+				return errNegativeResult
+			}
+			return err
 		}
-	}
-	e, err := c.client.ACL.Explain(ctx, q)
-	if tokenType == "" && c.tokenOrigin != "" {
-		e.Origin = c.tokenOrigin
-	}
-	err = c.show(e, err, func() {
-		formatExplanation(e).print(c.stdout, "")
-		c.warn(e.Warnings...)
-	})
-	if err == nil && e.Allow != nil && !*e.Allow {
-		return errNegativeResult
-	}
-	return err
+	},
 }
 
 func formatExplanation(e api.Explanation) *textBlock {

@@ -52,41 +52,37 @@ nodes that were registered through the API.
 			if err := readFilter(c, &o.Filter); err != nil {
 				return err
 			}
-			return catalogNodes(ctx, c, *service, *detailed, *o)
+			nodes, _, err := c.client.Catalog.Nodes(ctx, *o)
+			if err != nil {
+				return err
+			}
+			if *service != "" {
+				o.Filter = "" // the filter applies to nodes, not instances
+				instances, _, err := c.client.Catalog.Service(ctx, *service, "", *o)
+				if err != nil {
+					return err
+				}
+				nodes = slices.DeleteFunc(nodes, func(n api.Node) bool {
+					return !slices.ContainsFunc(instances, func(i api.CatalogService) bool { return i.Node == n.Node })
+				})
+			}
+			if len(nodes) == 0 && !c.json {
+				c.stderr.println("No nodes match the given query - try expanding your search")
+				return nil
+			}
+			header := []string{"Node", "ID", "Address", "DC"}
+			if *detailed {
+				header = append(header, "TaggedAddresses", "Meta")
+			}
+			return showTable(c, nodes, nil, header, func(n api.Node) []string {
+				if *detailed {
+					return []string{n.Node, n.ID, n.Address, n.Datacenter, formatPairs(n.TaggedAddresses, ", "), formatPairs(n.Meta, ", ")}
+				}
+				short, _, _ := strings.Cut(n.ID, "-")
+				return []string{n.Node, short, n.Address, n.Datacenter}
+			})
 		}
 	},
-}
-
-func catalogNodes(ctx context.Context, c *invocation, service string, detailed bool, o client.QueryOptions) error {
-	nodes, _, err := c.client.Catalog.Nodes(ctx, o)
-	if err != nil {
-		return err
-	}
-	if service != "" {
-		o.Filter = "" // the filter applies to nodes, not instances
-		instances, _, err := c.client.Catalog.Service(ctx, service, "", o)
-		if err != nil {
-			return err
-		}
-		nodes = slices.DeleteFunc(nodes, func(n api.Node) bool {
-			return !slices.ContainsFunc(instances, func(i api.CatalogService) bool { return i.Node == n.Node })
-		})
-	}
-	if len(nodes) == 0 && !c.json {
-		c.stderr.println("No nodes match the given query - try expanding your search")
-		return nil
-	}
-	header := []string{"Node", "ID", "Address", "DC"}
-	if detailed {
-		header = append(header, "TaggedAddresses", "Meta")
-	}
-	return showTable(c, nodes, nil, header, func(n api.Node) []string {
-		if detailed {
-			return []string{n.Node, n.ID, n.Address, n.Datacenter, formatPairs(n.TaggedAddresses, ", "), formatPairs(n.Meta, ", ")}
-		}
-		short, _, _ := strings.Cut(n.ID, "-")
-		return []string{n.Node, short, n.Address, n.Datacenter}
-	})
 }
 
 var catalogServicesCommand = command{
@@ -108,35 +104,31 @@ Lists every service that has at least one instance, healthy or not.
 			if err := readFilter(c, &o.Filter); err != nil {
 				return err
 			}
-			return catalogServices(ctx, c, *node, *tags, *o)
+			services, err := listServices(ctx, c, *node, *o)
+			if err != nil {
+				return err
+			}
+			if len(services) == 0 && !c.json {
+				c.stderr.println("No services match the given query - try expanding your search.")
+				return nil
+			}
+			type service struct {
+				Name string
+				Tags []string
+			}
+			var list []service
+			for _, name := range slices.Sorted(maps.Keys(services)) {
+				slices.Sort(services[name])
+				list = append(list, service{name, append([]string{}, services[name]...)})
+			}
+			return showTable(c, list, nil, nil, func(s service) []string {
+				if *tags && len(s.Tags) > 0 {
+					return []string{s.Name, strings.Join(s.Tags, ",")}
+				}
+				return []string{s.Name}
+			})
 		}
 	},
-}
-
-func catalogServices(ctx context.Context, c *invocation, node string, tags bool, o client.QueryOptions) error {
-	services, err := listServices(ctx, c, node, o)
-	if err != nil {
-		return err
-	}
-	if len(services) == 0 && !c.json {
-		c.stderr.println("No services match the given query - try expanding your search.")
-		return nil
-	}
-	type service struct {
-		Name string
-		Tags []string
-	}
-	var list []service
-	for _, name := range slices.Sorted(maps.Keys(services)) {
-		slices.Sort(services[name])
-		list = append(list, service{name, append([]string{}, services[name]...)})
-	}
-	return showTable(c, list, nil, nil, func(s service) []string {
-		if tags && len(s.Tags) > 0 {
-			return []string{s.Name, strings.Join(s.Tags, ",")}
-		}
-		return []string{s.Name}
-	})
 }
 
 // listServices returns the names and tags of the services on node, or of all services

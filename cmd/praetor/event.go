@@ -33,20 +33,16 @@ To list received events: curl localhost:8500/v1/event/list?name=deploy`,
 			if err := rejectEmptyFlags(fs, "node", "service", "tag"); err != nil {
 				return err
 			}
-			return fireEvent(ctx, c, e)
+			switch {
+			case e.Name == "":
+				return usageError("-name is required")
+			case len(c.args) > 1:
+				return usageError(fmt.Sprintf("expected one payload, got %d arguments: quote the payload if it contains spaces", len(c.args)))
+			case len(c.args) == 1:
+				e.Payload = []byte(c.args[0])
+			}
+			id, err := c.client.Event.Fire(ctx, e)
+			return c.confirm(err, "Event ID: %s\n", id)
 		}
 	},
-}
-
-func fireEvent(ctx context.Context, c *invocation, e api.UserEvent) error {
-	switch {
-	case e.Name == "":
-		return usageError("-name is required")
-	case len(c.args) > 1:
-		return usageError(fmt.Sprintf("expected one payload, got %d arguments: quote the payload if it contains spaces", len(c.args)))
-	case len(c.args) == 1:
-		e.Payload = []byte(c.args[0])
-	}
-	id, err := c.client.Event.Fire(ctx, e)
-	return c.confirm(err, "Event ID: %s\n", id)
 }

@@ -32,10 +32,7 @@ a running cluster, see 'praetor keyring -h'.`,
 		var b [32]byte
 		rand.Read(b[:]) // never fails
 		key, err := keyring.NewKey(b[:])
-		if err == nil {
-			c.stdout.println(key.Encode())
-		}
-		return err
+		return c.confirm(err, "%s\n", key.Encode())
 	},
 }
 

@@ -53,25 +53,7 @@ shows the -after option that continues the listing.
 		fs.BoolVar(&o.base64, "base64", false, "show values in base64")
 		fs.IntVar(&o.page.Limit, "limit", 0, "with -keys or -recurse, print at most this `number` of keys")
 		fs.StringVar(&o.page.After, "after", "", "with -keys or -recurse, start after the `key` with this full name")
-		return func(ctx context.Context, c *invocation) error {
-			switch hasLimit := isFlagSet(fs, "limit"); {
-			case (hasLimit || isFlagSet(fs, "after")) && !o.keys && !o.recurse:
-				return usageError("-limit and -after require -keys or -recurse")
-			case hasLimit && o.page.Limit < 1:
-				return usageError("-limit must be at least 1")
-			case o.keys:
-				c.warnIgnored("with -keys, which prints only names", "detailed", "base64")
-			case o.recurse && o.separator != "" && isFlagSet(fs, "separator"):
-				return usageError("-separator requires -keys")
-			case !o.recurse:
-				c.warnIgnored("without -keys", "separator")
-			}
-			o.page.After = strings.TrimPrefix(o.page.After, "/") // like the key
-			if o.recurse && !isFlagSet(fs, "separator") {
-				o.separator = ""
-			}
-			return kvGet(ctx, c, o)
-		}
+		return o.get
 	},
 }
 
@@ -81,7 +63,23 @@ type kvGetOptions struct {
 	page                            client.PageOptions
 }
 
-func kvGet(ctx context.Context, c *invocation, o kvGetOptions) error {
+func (o *kvGetOptions) get(ctx context.Context, c *invocation) error {
+	switch hasLimit := isFlagSet(c.flags, "limit"); {
+	case (hasLimit || isFlagSet(c.flags, "after")) && !o.keys && !o.recurse:
+		return usageError("-limit and -after require -keys or -recurse")
+	case hasLimit && o.page.Limit < 1:
+		return usageError("-limit must be at least 1")
+	case o.keys:
+		c.warnIgnored("with -keys, which prints only names", "detailed", "base64")
+	case o.recurse && o.separator != "" && isFlagSet(c.flags, "separator"):
+		return usageError("-separator requires -keys")
+	case !o.recurse:
+		c.warnIgnored("without -keys", "separator")
+	}
+	o.page.After = strings.TrimPrefix(o.page.After, "/") // like the key
+	if o.recurse && !isFlagSet(c.flags, "separator") {
+		o.separator = ""
+	}
 	key, err := keyArgument(c.args, o.recurse || o.keys)
 	if err != nil {
 		return err
@@ -299,45 +297,36 @@ variable. To delete every key, use -all.`,
 		index := fs.Uint64("modify-index", 0, "expected `index` for -cas; must be greater than 0")
 		all := fs.Bool("all", false, "delete every key")
 		return func(ctx context.Context, c *invocation) error {
-			if isFlagSet(fs, "modify-index") && !*cas {
+			switch {
+			case isFlagSet(fs, "modify-index") && !*cas:
 				return usageError("-modify-index requires -cas; otherwise the key would be deleted regardless of its index")
+			case *all && (len(c.args) > 0 || *cas):
+				return usageError("cannot combine -all with a key or with -cas")
+			case *all:
+				return c.confirm(c.client.KV.DeleteAll(ctx), "Success! Deleted all keys\n")
 			}
-			if *all {
-				return kvDeleteAll(ctx, c, *cas)
+			// With -recurse, let an empty prefix through to get the specific error below.
+			key, err := keyArgument(c.args, *recurse && len(c.args) == 1)
+			switch {
+			case err != nil:
+				return err
+			case *recurse && *cas:
+				return usageError("cannot specify both -cas and -recurse: check-and-set applies to a single key")
+			case *recurse && key == "":
+				return usageError("an empty prefix matches every key: use -all to delete all keys")
+			case *cas && *index == 0:
+				return usageError("-cas requires a -modify-index greater than 0")
+			case *recurse:
+				return c.confirm(c.client.KV.DeleteTree(ctx, key), "Success! Deleted keys with prefix: %s\n", key)
+			case *cas:
+				var ok bool
+				if ok, err = c.client.KV.DeleteCAS(ctx, key, *index); err == nil && !ok {
+					return fmt.Errorf("Did not delete key %s: CAS failed", key)
+				}
+			default:
+				err = c.client.KV.Delete(ctx, key)
 			}
-			return kvDelete(ctx, c, *recurse, *cas, *index)
+			return c.confirm(err, "Success! Deleted key: %s\n", key)
 		}
 	},
-}
-
-func kvDelete(ctx context.Context, c *invocation, recurse, cas bool, index uint64) error {
-	// With -recurse, let an empty prefix through to get the specific error below.
-	key, err := keyArgument(c.args, recurse && len(c.args) == 1)
-	switch {
-	case err != nil:
-		return err
-	case recurse && cas:
-		return usageError("cannot specify both -cas and -recurse: check-and-set applies to a single key")
-	case recurse && key == "":
-		return usageError("an empty prefix matches every key: use -all to delete all keys")
-	case cas && index == 0:
-		return usageError("-cas requires a -modify-index greater than 0")
-	case recurse:
-		return c.confirm(c.client.KV.DeleteTree(ctx, key), "Success! Deleted keys with prefix: %s\n", key)
-	case cas:
-		var ok bool
-		if ok, err = c.client.KV.DeleteCAS(ctx, key, index); err == nil && !ok {
-			return fmt.Errorf("Did not delete key %s: CAS failed", key)
-		}
-	default:
-		err = c.client.KV.Delete(ctx, key)
-	}
-	return c.confirm(err, "Success! Deleted key: %s\n", key)
-}
-
-func kvDeleteAll(ctx context.Context, c *invocation, cas bool) error {
-	if len(c.args) > 0 || cas {
-		return usageError("cannot combine -all with a key or with -cas")
-	}
-	return c.confirm(c.client.KV.DeleteAll(ctx), "Success! Deleted all keys\n")
 }

@@ -72,31 +72,24 @@ node, and run the command against a server.
 		fs.BoolVar(&o.prune, "prune", false, "remove the member from the member list instead of marking it as left")
 		fs.BoolVar(&o.wan, "wan", false, "remove the node, given as NODE.DATACENTER, from the WAN pool")
 		fs.BoolVar(&o.force, "force", false, "with -datacenter, proceed even if some of its servers are alive;\nlive servers are not removed")
-		return func(ctx context.Context, c *invocation) error {
-			o.datacenter = c.client.Datacenter()
-			return forceLeave(ctx, c, o)
-		}
+		return o.run
 	},
 }
 
-type forceLeaveOptions struct {
-	prune, wan, force bool
-	datacenter        string
-}
+type forceLeaveOptions struct{ prune, wan, force bool }
 
-func forceLeave(ctx context.Context, c *invocation, o forceLeaveOptions) error {
-	nodes := c.args
+func (o *forceLeaveOptions) run(ctx context.Context, c *invocation) (err error) {
+	nodes, datacenter := c.args, c.client.Datacenter()
 	switch {
-	case len(nodes) == 0 && o.datacenter != "":
-		var err error
-		if nodes, err = serversToRemove(ctx, c, o); err != nil {
+	case len(nodes) == 0 && datacenter != "":
+		if nodes, err = o.serversToRemove(ctx, c, datacenter); err != nil {
 			return err
 		}
 	case len(nodes) != 1:
 		return usageError("specify one member name, or -datacenter for all servers in a datacenter")
 	case o.wan && !strings.Contains(nodes[0], "."):
 		return usageError(fmt.Sprintf("with -wan, expected NODE.DATACENTER, got %q", nodes[0]))
-	case !strings.HasSuffix(strings.ToLower(nodes[0]), "."+strings.ToLower(o.datacenter)):
+	case !strings.HasSuffix(strings.ToLower(nodes[0]), "."+strings.ToLower(datacenter)):
 		// Without the suffix, the name refers to a member of the agent's own datacenter.
 		if err := c.checkDatacenter(ctx, ownAgent); err != nil {
 			return err
@@ -120,15 +113,15 @@ func forceLeave(ctx context.Context, c *invocation, o forceLeaveOptions) error {
 
 // serversToRemove returns a datacenter's failed servers and, with -prune, those that
 // have left. Without -force, it returns an error if any server is alive.
-func serversToRemove(ctx context.Context, c *invocation, o forceLeaveOptions) (lost []string, err error) {
+func (o *forceLeaveOptions) serversToRemove(ctx context.Context, c *invocation, datacenter string) ([]string, error) {
 	members, err := c.client.Agent.Members(ctx, true, "")
 	if err != nil {
 		return nil, err
 	}
-	var alive []string
+	var alive, lost []string
 	for _, m := range members {
 		switch {
-		case !strings.EqualFold(m.Tags["dc"], o.datacenter):
+		case !strings.EqualFold(m.Tags["dc"], datacenter):
 		case m.Status == api.MemberAlive:
 			alive = append(alive, m.Name)
 		case m.Status == api.MemberFailed || o.prune:
@@ -140,7 +133,7 @@ func serversToRemove(ctx context.Context, c *invocation, o forceLeaveOptions) (l
 		return nil, fmt.Errorf("%s alive, so nothing was done. To remove only the failed servers, add -force. To disconnect a running datacenter, run 'praetor leave -wan' on a server in either datacenter",
 			isOrAre(alive))
 	case len(lost) == 0:
-		return nil, fmt.Errorf("found no failed server in datacenter %q; check 'praetor members -wan'", o.datacenter)
+		return nil, fmt.Errorf("found no failed server in datacenter %q; check 'praetor members -wan'", datacenter)
 	}
 	return lost, nil
 }

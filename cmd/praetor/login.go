@@ -22,52 +22,45 @@ secret of the resulting ACL token to a file that only its owner can read.
     $ praetor login -method=ci -bearer-token-file=jwt -token-sink-file=token
     $ praetor kv get -token-file=token app/config`,
 	options: func(fs *flag.FlagSet) action {
-		var o loginOptions
-		fs.StringVar(&o.method, "method", "", "`name` of the auth method")
-		fs.StringVar(&o.bearerFile, "bearer-token-file", "", "`file` containing the bearer token")
-		fs.StringVar(&o.sinkFile, "token-sink-file", "", "`file` to write the new token's secret to")
-		fs.Var(&o.meta, "meta", "`KEY=VALUE` to add to the token's description; may be repeated")
+		method := fs.String("method", "", "`name` of the auth method")
+		bearerFile := fs.String("bearer-token-file", "", "`file` containing the bearer token")
+		sinkFile := fs.String("token-sink-file", "", "`file` to write the new token's secret to")
+		var meta keyValueFlag
+		fs.Var(&meta, "meta", "`KEY=VALUE` to add to the token's description; may be repeated")
 		fs.String("type", "", "")
-		return o.login
+		return func(ctx context.Context, c *invocation) error {
+			if *method == "" || *bearerFile == "" || *sinkFile == "" {
+				return usageError("-method, -bearer-token-file and -token-sink-file are required")
+			}
+			c.warnIgnored("because the auth method determines the type", "type")
+			bearer, err := readSecret(c, "@"+*bearerFile)
+			if err != nil {
+				return fmt.Errorf("-bearer-token-file: %w", err)
+			}
+			if info, err := os.Lstat(*sinkFile); err == nil && !info.Mode().IsRegular() {
+				return errors.New("-token-sink-file: the path exists and is not a regular file")
+			}
+			// Create the file first, to avoid issuing a token that cannot be saved.
+			f, err := os.CreateTemp(filepath.Dir(*sinkFile), ".token-")
+			if err != nil {
+				return fmt.Errorf("-token-sink-file: %w", err)
+			}
+			defer os.Remove(f.Name())
+			defer f.Close()
+			t, err := c.client.ACL.Login(ctx, *method, bearer, meta)
+			if err != nil {
+				return err
+			}
+			_, err = f.WriteString(t.SecretID)
+			if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
+				return fmt.Errorf("-token-sink-file: %w", err)
+			}
+			if err := os.Rename(f.Name(), *sinkFile); err != nil {
+				return err
+			}
+			return datadir.SyncParent(*sinkFile)
+		}
 	},
-}
-
-type loginOptions struct {
-	method, bearerFile, sinkFile string
-	meta                         keyValueFlag
-}
-
-func (o *loginOptions) login(ctx context.Context, c *invocation) error {
-	if o.method == "" || o.bearerFile == "" || o.sinkFile == "" {
-		return usageError("-method, -bearer-token-file and -token-sink-file are required")
-	}
-	c.warnIgnored("because the auth method determines the type", "type")
-	bearer, err := readSecret(c, "@"+o.bearerFile)
-	if err != nil {
-		return fmt.Errorf("-bearer-token-file: %w", err)
-	}
-	if info, err := os.Lstat(o.sinkFile); err == nil && !info.Mode().IsRegular() {
-		return errors.New("-token-sink-file: the path exists and is not a regular file")
-	}
-	// Create the file first, to avoid issuing a token that cannot be saved.
-	f, err := os.CreateTemp(filepath.Dir(o.sinkFile), ".token-")
-	if err != nil {
-		return fmt.Errorf("-token-sink-file: %w", err)
-	}
-	defer os.Remove(f.Name())
-	defer f.Close()
-	t, err := c.client.ACL.Login(ctx, o.method, bearer, o.meta)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString(t.SecretID)
-	if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("-token-sink-file: %w", err)
-	}
-	if err := os.Rename(f.Name(), o.sinkFile); err != nil {
-		return err
-	}
-	return datadir.SyncParent(o.sinkFile)
 }
 
 var logoutCommand = command{

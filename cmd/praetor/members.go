@@ -41,22 +41,14 @@ Exits with status 2 if no member matches.`,
 		fs.StringVar(&o.status, "status", ".*", "list only members whose status matches this `regexp`,\nsuch as 'failed|left'")
 		fs.BoolVar(&o.wan, "wan", false, "list the servers in the WAN pool (the request goes to a server)")
 		fs.StringVar(&o.segment, "segment", "", "")
-		check := fs.Bool("check", false, "with -wan, test gossip and RPC connectivity from the agent's server\nto every server in the WAN pool")
-		return func(ctx context.Context, c *invocation) error {
-			switch {
-			case !slices.Contains([]string{"", "_all", "<default>"}, o.segment): // Consul's names for the only segment
-				return usageError("cannot use -segment because network segments are not supported")
-			case *check:
-				return checkWANServers(ctx, c)
-			}
-			return members(ctx, c, o)
-		}
+		fs.BoolVar(&o.check, "check", false, "with -wan, test gossip and RPC connectivity from the agent's server\nto every server in the WAN pool")
+		return o.run
 	},
 }
 
 type membersOptions struct {
 	filter, status, segment string
-	wan, detailed           bool
+	wan, detailed, check    bool
 }
 
 // listedMember is a member as -format=json shows it: with the status as a word.
@@ -65,7 +57,13 @@ type listedMember struct {
 	Status, Type string
 }
 
-func members(ctx context.Context, c *invocation, o membersOptions) error {
+func (o *membersOptions) run(ctx context.Context, c *invocation) error {
+	switch {
+	case !slices.Contains([]string{"", "_all", "<default>"}, o.segment): // Consul's names for the only segment
+		return usageError("cannot use -segment because network segments are not supported")
+	case o.check:
+		return checkWANServers(ctx, c)
+	}
 	if err := c.checkDatacenter(ctx, map[bool]scope{false: ownAgent, true: allDatacenters}[o.wan]); err != nil {
 		return err
 	}

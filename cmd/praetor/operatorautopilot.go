@@ -129,23 +129,20 @@ losing quorum.
 
 Exits with status 2 if any server is unhealthy. Without a leader, it reports
 which servers are missing and exits with status 1.`,
-	action: autopilotHealth,
-}
-
-func autopilotHealth(ctx context.Context, c *invocation) error {
-	h, err := c.client.Operator.Health(ctx)
-	var apiErr *client.Error
-	if errors.As(err, &apiErr) && apiErr.Status == http.StatusInternalServerError {
-		// Only a leader has this report, but any agent can explain why there is none.
-		if s, statusErr := fetchStatus(ctx, c, ""); statusErr == nil && !s.Quorum.OK {
-			return multilineError{fmt.Errorf("%s\n%s", quote(apiErr.Message), describeQuorum(s.Quorum))}
+	action: func(ctx context.Context, c *invocation) error {
+		h, err := c.client.Operator.Health(ctx)
+		if apiErr, ok := errors.AsType[*client.Error](err); ok && apiErr.Status == http.StatusInternalServerError {
+			// Only a leader has this report, but any agent can explain why there is none.
+			if s, statusErr := fetchStatus(ctx, c, ""); statusErr == nil && !s.Quorum.OK {
+				return multilineError{fmt.Errorf("%s\n%s", quote(apiErr.Message), describeQuorum(s.Quorum))}
+			}
 		}
-	}
-	err = c.show(h, err, func() { printHealth(c, h) })
-	if err == nil && !h.Healthy {
-		return errNegativeResult
-	}
-	return err
+		err = c.show(h, err, func() { printHealth(c, h) })
+		if err == nil && !h.Healthy {
+			return errNegativeResult
+		}
+		return err
+	},
 }
 
 func printHealth(c *invocation, h api.OperatorHealth) {

@@ -26,20 +26,18 @@ This fails if there is no leader. With -stale, the server that receives the
 request reports its own view instead.`,
 	options: func(fs *flag.FlagSet) action {
 		stale := fs.Bool("stale", false, "allow any server to respond, even if there is no leader")
-		return func(ctx context.Context, c *invocation) error { return raftListPeers(ctx, c, *stale) }
-	},
-}
-
-func raftListPeers(ctx context.Context, c *invocation, stale bool) error {
-	cfg, err := c.client.Operator.RaftConfiguration(ctx, stale)
-	header := []string{"Node", "ID", "Address", "State", "Voter", "RaftProtocol"}
-	return showTable(c, cfg.Servers, err, header, func(s api.RaftServer) []string {
-		state := "follower"
-		if s.Leader {
-			state = "leader"
+		return func(ctx context.Context, c *invocation) error {
+			cfg, err := c.client.Operator.RaftConfiguration(ctx, *stale)
+			header := []string{"Node", "ID", "Address", "State", "Voter", "RaftProtocol"}
+			return showTable(c, cfg.Servers, err, header, func(s api.RaftServer) []string {
+				state := "follower"
+				if s.Leader {
+					state = "leader"
+				}
+				return []string{s.Node, s.ID, s.Address, state, strconv.FormatBool(s.Voter), s.ProtocolVersion}
+			})
 		}
-		return []string{s.Node, s.ID, s.Address, state, strconv.FormatBool(s.Voter), s.ProtocolVersion}
-	})
+	},
 }
 
 var raftRemovePeerCommand = command{
@@ -61,21 +59,18 @@ removed.`,
 	options: func(fs *flag.FlagSet) action {
 		id := fs.String("id", "", "`ID` of the server, as shown by 'operator raft list-peers'")
 		address := fs.String("address", "", "`address` of the server as IP:PORT, instead of its ID")
-		return func(ctx context.Context, c *invocation) error { return raftRemovePeer(ctx, c, *id, *address) }
+		return func(ctx context.Context, c *invocation) error {
+			switch {
+			case *id == "" && *address == "":
+				return usageError("-id or -address is required")
+			case *id != "" && *address != "":
+				return usageError("cannot specify both -id and -address")
+			case *id != "":
+				return c.confirm(c.client.Operator.RemovePeer(ctx, *id), "Removed peer with id %q\n", *id)
+			}
+			return c.confirm(c.client.Operator.RemovePeerAt(ctx, *address), "Removed peer with address %q\n", *address)
+		}
 	},
-}
-
-func raftRemovePeer(ctx context.Context, c *invocation, id, address string) error {
-	switch {
-	case id == "" && address == "":
-		return usageError("-id or -address is required")
-	case id != "" && address != "":
-		return usageError("cannot specify both -id and -address")
-	case id != "":
-		return c.confirm(c.client.Operator.RemovePeer(ctx, id), "Removed peer with id %q\n", id)
-	}
-	err := c.client.Operator.RemovePeerAt(ctx, address)
-	return c.confirm(err, "Removed peer with address %q\n", address)
 }
 
 var raftTransferLeaderCommand = command{

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"praetor/api/client"
 	"praetor/swim/coordinate"
 )
 
@@ -35,9 +36,9 @@ func rtt(ctx context.Context, c *invocation, wan bool) error {
 	if len(c.args) < 1 || len(c.args) > 2 {
 		return usageError(fmt.Sprintf("expected one or two node names, got %d", len(c.args)))
 	}
-	nodes, s := c.args, oneDatacenter
+	nodes, pool, s := c.args, "LAN", oneDatacenter
 	if wan {
-		s = allDatacenters
+		pool, s = "WAN", allDatacenters
 	} else if len(nodes) == 1 { // the other node is the agent's own
 		s = ownAgent
 	}
@@ -55,16 +56,12 @@ func rtt(ctx context.Context, c *invocation, wan bool) error {
 		}
 		nodes = append(nodes, name)
 	}
-	source, fetch, err := "LAN", lanCoordinates, error(nil)
-	if wan {
-		source, fetch = "WAN", wanCoordinates
-		for _, n := range nodes {
-			if !strings.Contains(n, ".") {
-				return usageError(fmt.Sprintf("with -wan, expected NODE.DATACENTER, got %q", n))
-			}
+	for _, n := range nodes {
+		if wan && !strings.Contains(n, ".") {
+			return usageError(fmt.Sprintf("with -wan, expected NODE.DATACENTER, got %q", n))
 		}
 	}
-	known, err := fetch(ctx, c)
+	known, err := fetchCoordinates(ctx, c.client, wan)
 	if err != nil {
 		return err
 	}
@@ -77,27 +74,23 @@ func rtt(ctx context.Context, c *invocation, wan bool) error {
 		coords[i] = coord
 	}
 	c.stdout.printf("Estimated %s <-> %s rtt: %.3f ms (using %s coordinates)\n",
-		nodes[0], nodes[1], coords[0].DistanceTo(coords[1]).Seconds()*1000, source)
+		nodes[0], nodes[1], coords[0].DistanceTo(coords[1]).Seconds()*1000, pool)
 	return nil
 }
 
-// lanCoordinates returns the coordinates of the datacenter's nodes, keyed by lowercase
-// node name.
-func lanCoordinates(ctx context.Context, c *invocation) (map[string]coordinate.Coordinate, error) {
-	list, err := c.client.Coordinate.Nodes(ctx)
+// fetchCoordinates returns the coordinates of the datacenter's nodes or, with wan, of the
+// servers in all datacenters. The keys are lowercase "node" or "node.datacenter".
+func fetchCoordinates(ctx context.Context, c *client.Client, wan bool) (map[string]coordinate.Coordinate, error) {
 	known := map[string]coordinate.Coordinate{}
-	for _, n := range list {
-		known[strings.ToLower(n.Node)] = n.Coord
+	if !wan {
+		nodes, err := c.Coordinate.Nodes(ctx)
+		for _, n := range nodes {
+			known[strings.ToLower(n.Node)] = n.Coord
+		}
+		return known, err
 	}
-	return known, err
-}
-
-// wanCoordinates returns the coordinates of the servers in all datacenters, keyed by
-// lowercase "node.datacenter".
-func wanCoordinates(ctx context.Context, c *invocation) (map[string]coordinate.Coordinate, error) {
-	list, err := c.client.Coordinate.Datacenters(ctx)
-	known := map[string]coordinate.Coordinate{}
-	for _, dc := range list {
+	datacenters, err := c.Coordinate.Datacenters(ctx)
+	for _, dc := range datacenters {
 		for _, n := range dc.Coordinates {
 			known[strings.ToLower(n.Node+"."+dc.Datacenter)] = n.Coord
 		}

@@ -46,7 +46,16 @@ writes backup-0.1.0-dc1.snap:
 			if err != nil {
 				return err
 			}
-			return snapshotSave(ctx, c, name, *stale, *noHistory)
+			if *stale {
+				if leader, err := c.client.Status.Leader(ctx); err == nil && leader == "" {
+					c.warn("the server has no leader, so the snapshot may be missing writes that other servers have")
+				}
+			}
+			save := c.client.Snapshot.Save
+			if *noHistory {
+				save = c.client.Snapshot.SaveWithoutHistory
+			}
+			return saveVerified(c, name, func(w io.Writer) error { return save(ctx, *stale, w) })
 		}
 	},
 }
@@ -79,19 +88,6 @@ func appendFilenameParts(ctx context.Context, c *invocation, name, parts string)
 		name += "-" + value
 	}
 	return name + extension, nil
-}
-
-func snapshotSave(ctx context.Context, c *invocation, name string, stale, noHistory bool) error {
-	if stale {
-		if leader, err := c.client.Status.Leader(ctx); err == nil && leader == "" {
-			c.warn("the server has no leader, so the snapshot may be missing writes that other servers have")
-		}
-	}
-	save := c.client.Snapshot.Save
-	if noHistory {
-		save = c.client.Snapshot.SaveWithoutHistory
-	}
-	return saveVerified(c, name, func(w io.Writer) error { return save(ctx, stale, w) })
 }
 
 // saveVerified writes the snapshot produced by save to the named file. The file appears

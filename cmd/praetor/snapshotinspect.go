@@ -57,7 +57,12 @@ With -kvdetails, also shows the bytes used by keys and values, by prefix.
 			case o.depth < 1:
 				return usageError("-kvdepth must be at least 1")
 			}
-			result, err := inspectSnapshot(c.args[0], o)
+			f, err := os.Open(c.args[0])
+			if err != nil {
+				return err
+			}
+			defer f.Close()
+			result, err := scanSnapshot(f, o)
 			return c.show(result, err, func() { printInspection(c, result) })
 		}
 	},
@@ -87,15 +92,6 @@ type keyGroup struct {
 	Name  string
 	Sum   int // bytes of keys and values
 	Count int
-}
-
-func inspectSnapshot(name string, o inspectOptions) (result inspection, err error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return result, err
-	}
-	defer f.Close()
-	return scanSnapshot(f, o)
 }
 
 // scanSnapshot verifies the archive in r and summarizes it.

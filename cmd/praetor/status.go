@@ -59,11 +59,15 @@ func status(ctx context.Context, c *invocation, all bool) error {
 		return usageError("expected at most one service name, after any options")
 	}
 	s, err := fetchStatus(ctx, c, service)
-	switch {
-	case err != nil && isRefusal(err):
+	if err != nil {
+		if _, refused := guard.Of(err.Error()); !refused {
+			return err
+		}
+		// A guard rejects even the request for the status.
 		c.stdout.printf("CRITICAL\nNot serving: %v\n", err)
 		return exitCode(exitStatusCritical)
-	case err != nil:
+	}
+	switch {
 	case s.Level == apitypes.LevelOK && s.Filtered && service == "" && len(s.Quorum.Servers) == 0:
 		// A monitoring script that has lost its token must not stay green.
 		return errors.New("the cluster has a leader, but the token may not read its nodes, so their health is unknown: use a token with read permission for nodes and services")
@@ -72,7 +76,7 @@ func status(ctx context.Context, c *invocation, all bool) error {
 		return fmt.Errorf("no instance of %q is visible to the token, so its health is unknown: "+
 			"use a token with read permission for the service and all nodes", service)
 	}
-	if err := c.show(s, err, func() { statusScreen{c.stdout, s, all}.print(service) }); err != nil {
+	if err := c.show(s, nil, func() { statusScreen{c.stdout, s, all}.print(service) }); err != nil {
 		return err
 	}
 	switch s.Level {
@@ -82,12 +86,6 @@ func status(ctx context.Context, c *invocation, all bool) error {
 		return exitCode(exitStatusWarning)
 	}
 	return exitCode(exitStatusCritical)
-}
-
-// isRefusal reports whether err comes from a guard that rejects even the request for the status.
-func isRefusal(err error) bool {
-	_, found := guard.Of(err.Error())
-	return found
 }
 
 // statusTimeout is longer than an agent takes to give up on its servers.
