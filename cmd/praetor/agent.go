@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"os"
 	"os/signal"
+	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -29,34 +30,32 @@ import (
 var agentCommand = command{
 	name:     "agent",
 	synopsis: "run an agent",
-	runRaw: func(ctx context.Context, args []string, s streams) int {
-		return runAgent(ctx, args, s.stdout.raw, s.stderr.raw)
-	},
+	runRaw:   runAgent,
 }
 
-func printAgentError(stderr io.Writer, err error) {
-	output{stderr}.println("praetor agent:", escapeLines("", err.Error()))
+// agentFailed prints err and returns the exit code.
+func agentFailed(stderr output, err error) int {
+	stderr.println("praetor agent:", escapeLines("", err.Error()))
+	return exitFailed
 }
 
 // leaveTimeout limits how long an agent may take to leave the cluster.
 const leaveTimeout = 10 * time.Second
 
 // runAgent runs an agent until it is stopped, and returns the exit code.
-func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+func runAgent(ctx context.Context, args []string, s streams) int {
 	files := &configFiles{args: args}
 	cfg, warnings, err := files.load()
 	if errors.Is(err, flag.ErrHelp) {
-		config.Usage(stdout)
+		config.Usage(s.stdout.raw)
 		return exitOK
 	}
 	if err != nil {
-		printAgentError(stderr, err)
-		return exitFailed
+		return agentFailed(s.stderr, err)
 	}
-	log, level, reopen, err := newLogger(cfg.Log, stderr)
+	log, level, reopen, err := newLogger(cfg.Log, s.stderr.raw)
 	if err != nil {
-		printAgentError(stderr, err)
-		return exitFailed
+		return agentFailed(s.stderr, err)
 	}
 	slog.SetDefault(log) // packages without a logger report panics there
 	for _, w := range warnings {
@@ -77,7 +76,7 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	watches := &watchManager{log: log, clientConfig: apiPipe.clientConfig()}
 	defer watches.update(nil)
 	var initialWatches sync.Once
-	files.setActiveTLS(cfg.TLS)
+	files.activeTLS.Store(new(cfg.TLS))
 	a, err := agent.Start(agent.Options{
 		Config: cfg, Version: buildVersion, Log: log, Listener: apiPipe,
 		Reload: func() (*config.Config, []string, error) {
@@ -89,16 +88,15 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		OnReload: func(next *config.Config) {
 			initialWatches.Do(func() {}) // keep the startup watches from replacing the reloaded ones
 			level.Set(next.Log.Level)
-			files.setActiveTLS(next.TLS)
+			files.activeTLS.Store(new(next.TLS))
 			watches.update(next.Watches)
 		},
 	})
 	if err != nil {
-		printAgentError(stderr, redact.Error(err))
-		return exitFailed
+		return agentFailed(s.stderr, redact.Error(err))
 	}
 	defer writePID(cfg.Storage.PIDFile, log)()
-	printBanner(stdout, cfg, a)
+	printBanner(s.stdout.raw, cfg, a)
 	// The agent is now serving requests. Report readiness without waiting for it to
 	// join: when a whole cluster starts, each server would otherwise wait for the
 	// others until systemd kills it.
@@ -111,12 +109,12 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		clientConfig.Token = a.InternalToken()
 		go sink.run(ctx, clientConfig, time.Tick(statsdInterval), log)
 	}
-	return supervise(ctx, cfg, files, a, notifier, log, signals, stderr)
+	return supervise(ctx, cfg, files, a, notifier, log, signals, s.stderr)
 }
 
 // supervise waits for a signal or for the agent to exit on its own, and returns the
 // exit code. If auto_reload_config is set, it also polls the files for changes.
-func supervise(ctx context.Context, cfg *config.Config, files *configFiles, a *agent.Agent, notifier systemdSocket, log *slog.Logger, signals <-chan os.Signal, stderr io.Writer) int {
+func supervise(ctx context.Context, cfg *config.Config, files *configFiles, a *agent.Agent, notifier systemdSocket, log *slog.Logger, signals <-chan os.Signal, stderr output) int {
 	var poll <-chan time.Time
 	if cfg.AutoReload {
 		poll = time.Tick(filePollInterval)
@@ -153,9 +151,8 @@ func supervise(ctx context.Context, cfg *config.Config, files *configFiles, a *a
 		case err := <-a.Failed():
 			notifier.notify(log, systemdStopping)
 			log.Error("agent: fatal error", "error", err)
-			printAgentError(stderr, err)
-			a.Stop()
-			return exitFailed
+			defer a.Stop()
+			return agentFailed(stderr, err)
 		}
 	}
 }
@@ -285,15 +282,9 @@ func webUIURL(cfg *config.Config) string {
 
 // httpAddresses returns the addresses and Unix sockets on which the HTTP API listens.
 func httpAddresses(cfg *config.Config) []string {
-	var addrs []string
-	for _, a := range cfg.HTTPListen() {
-		addrs = append(addrs, a.String())
-	}
-	for _, a := range cfg.HTTPSListen() {
-		addrs = append(addrs, "https://"+a.String())
-	}
-	for _, path := range cfg.Sockets.HTTP {
-		addrs = append(addrs, "unix://"+path)
-	}
-	return addrs
+	return slices.Concat(
+		mapToStrings(cfg.HTTPListen(), netip.AddrPort.String),
+		mapToStrings(cfg.HTTPSListen(), func(a netip.AddrPort) string { return "https://" + a.String() }),
+		mapToStrings(cfg.Sockets.HTTP, func(path string) string { return "unix://" + path }),
+	)
 }

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"praetor/internal/agent/config"
@@ -22,12 +23,12 @@ const filePollInterval = time.Second
 // since the last load. It compares contents, because swapping a symbolic link or
 // copying a file can preserve the modification time.
 type configFiles struct {
-	args []string // arguments of the agent command
+	args      []string                   // arguments of the agent command
+	activeTLS atomic.Pointer[config.TLS] // settings in use; the last loaded ones may have been rejected
 
-	mu        sync.Mutex
-	loaded    fileDigests // inputs of the last load, even if it failed
-	polled    fileDigests // inputs at the last poll
-	activeTLS config.TLS  // settings in use; the last loaded ones may have been rejected
+	mu     sync.Mutex
+	loaded fileDigests // inputs of the last load, even if it failed
+	polled fileDigests // inputs at the last poll
 }
 
 // A fileInput is a file or directory that a load or a TLS reload reads.
@@ -74,9 +75,10 @@ func (f *configFiles) load() (*config.Config, []string, error) {
 		return names, err
 	}
 	cfg, warnings, err := config.Load(f.args, env)
-	f.mu.Lock()
-	ports := []config.TLSPort{f.activeTLS.RPC, f.activeTLS.HTTPS}
-	f.mu.Unlock()
+	var ports []config.TLSPort
+	if active := f.activeTLS.Load(); active != nil {
+		ports = append(ports, active.RPC, active.HTTPS)
+	}
 	if err == nil {
 		ports = append(ports, cfg.TLS.RPC, cfg.TLS.HTTPS)
 	}
@@ -93,13 +95,6 @@ func (f *configFiles) load() (*config.Config, []string, error) {
 	defer f.mu.Unlock()
 	f.loaded, f.polled = digests, nil
 	return cfg, warnings, err
-}
-
-// setActiveTLS records the TLS settings that the agent is using.
-func (f *configFiles) setActiveTLS(t config.TLS) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.activeTLS = t
 }
 
 // hasStableChange polls the files and reports whether they differ from the last load

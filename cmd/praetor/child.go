@@ -27,15 +27,13 @@ type child struct {
 	streams             streams
 }
 
-// childError reports that a child process exited unsuccessfully.
-type childError struct{ err error }
-
-func (e *childError) Error() string { return "the command failed: " + e.err.Error() }
+// errChildFailed reports that a child process exited unsuccessfully.
+var errChildFailed = errors.New("the command failed")
 
 // run runs the command to completion. It terminates the command early if ctx is done
 // (this process was interrupted) or lockCtx is done (the lock was lost). In either
 // case, it returns only after killing the command's whole process group.
-func (ch *child) run(ctx, lockCtx context.Context) error {
+func (ch *child) run(ctx, lockCtx context.Context) (err error) {
 	// The kernel kills the command when the thread that started it exits, so that
 	// thread must stay alive. If this process dies, the lock is lost and the command
 	// must not keep running.
@@ -59,11 +57,9 @@ func (ch *child) run(ctx, lockCtx context.Context) error {
 		return fmt.Errorf("start the command: %w", err)
 	}
 	exited := make(chan struct{})
-	result := make(chan error, 1)
 	go func() {
-		err := cmd.Wait()
+		err = cmd.Wait()
 		close(exited)
-		result <- err
 	}()
 	select {
 	case <-exited:
@@ -72,8 +68,9 @@ func (ch *child) run(ctx, lockCtx context.Context) error {
 	case <-lockCtx.Done():
 		terminateGroup(cmd.Process.Pid, remainingGrace(lockCtx), exited)
 	}
-	if err := <-result; err != nil {
-		return &childError{err}
+	<-exited
+	if err != nil {
+		return fmt.Errorf("%w: %w", errChildFailed, err)
 	}
 	return nil
 }
@@ -122,11 +119,10 @@ func isTerminal(stream any) bool {
 // remainingGrace returns how long a command may keep running after its lock is lost:
 // until another client can acquire the lock, and at most childGracePeriod.
 func remainingGrace(lockCtx context.Context) time.Duration {
-	var lost *client.LostError
-	if !errors.As(context.Cause(lockCtx), &lost) {
-		return 0
+	if lost, ok := errors.AsType[*client.LostError](context.Cause(lockCtx)); ok {
+		return min(childGracePeriod, time.Until(lost.Until))
 	}
-	return min(childGracePeriod, time.Until(lost.Until))
+	return 0
 }
 
 // terminateGroup sends SIGTERM to a process group and waits until the group's leader
@@ -135,11 +131,9 @@ func remainingGrace(lockCtx context.Context) time.Duration {
 func terminateGroup(leaderPID int, grace time.Duration, exited <-chan struct{}) {
 	if grace > 0 {
 		signalGroup(leaderPID, syscall.SIGTERM)
-		t := time.NewTimer(grace)
-		defer t.Stop()
 		select {
 		case <-exited:
-		case <-t.C:
+		case <-time.After(grace):
 		}
 	}
 	signalGroup(leaderPID, syscall.SIGKILL)

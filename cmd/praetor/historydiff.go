@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -42,7 +43,7 @@ func diffContent(from, to *client.KeyContent) (diff []string) {
 func isText(value []byte) bool { return utf8.Valid(value) && bytes.IndexByte(value, 0) < 0 }
 
 // valueLines splits a value into lines, which keep their line endings.
-func valueLines(c *client.KeyContent) (lines []string) {
+func valueLines(c *client.KeyContent) []string {
 	switch {
 	case c == nil:
 		return nil
@@ -51,10 +52,7 @@ func valueLines(c *client.KeyContent) (lines []string) {
 	case !isText(c.Value):
 		return []string{fmt.Sprintf("(%d bytes of binary data)", len(c.Value))}
 	}
-	for line := range strings.Lines(string(c.Value)) {
-		lines = append(lines, line)
-	}
-	return lines
+	return slices.Collect(strings.Lines(string(c.Value)))
 }
 
 // changedLines returns the lines that only one side has. If lines merely moved, it

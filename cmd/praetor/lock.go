@@ -111,7 +111,7 @@ func lock(ctx context.Context, c *invocation, o lockOptions) error {
 	if err := l.Remove(releaseCtx); err != nil {
 		return fmt.Errorf("Lock cleanup failed: %w", err)
 	}
-	if errors.As(err, new(*childError)) {
+	if errors.Is(err, errChildFailed) {
 		c.stderr.printf("%v\n", err)
 		err = nil
 		if o.childExitCode {
