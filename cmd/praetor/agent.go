@@ -13,7 +13,6 @@ import (
 	"os"
 	"os/signal"
 	"slices"
-	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -95,7 +94,13 @@ func runAgent(ctx context.Context, args []string, s streams) int {
 	if err != nil {
 		return agentFailed(s.stderr, redact.Error(err))
 	}
-	defer writePID(cfg.Storage.PIDFile, log)()
+	if path := cfg.Storage.PIDFile; path != "" {
+		if err := os.WriteFile(path, fmt.Appendln(nil, os.Getpid()), 0o644); err != nil {
+			log.Warn("agent: cannot write the PID file", "error", err)
+		} else {
+			defer os.Remove(path)
+		}
+	}
 	printBanner(s.stdout.raw, cfg, a)
 	// The agent is now serving requests. Report readiness without waiting for it to
 	// join: when a whole cluster starts, each server would otherwise wait for the
@@ -217,19 +222,6 @@ func logHandler(w io.Writer, json bool, level slog.Leveler) slog.Handler {
 		return redact.Handler(telemetry.NewLogJSON(w, level))
 	}
 	return redact.Handler(slog.NewTextHandler(w, &slog.HandlerOptions{Level: level}))
-}
-
-// writePID writes the process ID to a file, if one is configured, and returns a
-// function that removes the file.
-func writePID(path string, log *slog.Logger) (remove func()) {
-	if path == "" {
-		return func() {}
-	}
-	if err := os.WriteFile(path, []byte(strconv.Itoa(os.Getpid())+"\n"), 0o644); err != nil {
-		log.Warn("agent: cannot write the PID file", "error", err)
-		return func() {}
-	}
-	return func() { os.Remove(path) }
 }
 
 // printBanner prints the most important settings. It uses a single write so that log

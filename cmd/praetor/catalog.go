@@ -105,10 +105,7 @@ Lists every service that has at least one instance, healthy or not.
 				return err
 			}
 			services, err := listServices(ctx, c, *node, *o)
-			if err != nil {
-				return err
-			}
-			if len(services) == 0 && !c.json {
+			if err == nil && len(services) == 0 && !c.json {
 				c.stderr.println("No services match the given query - try expanding your search.")
 				return nil
 			}
@@ -121,7 +118,7 @@ Lists every service that has at least one instance, healthy or not.
 				slices.Sort(services[name])
 				list = append(list, service{name, append([]string{}, services[name]...)})
 			}
-			return showTable(c, list, nil, nil, func(s service) []string {
+			return showTable(c, list, err, nil, func(s service) []string {
 				if *tags && len(s.Tags) > 0 {
 					return []string{s.Name, strings.Join(s.Tags, ",")}
 				}

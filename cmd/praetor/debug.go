@@ -97,7 +97,7 @@ func recordAgent(ctx context.Context, c *invocation, o debugOptions) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return fmt.Errorf("%w: choose a different -output", err)
 	}
-	r := &recording{debugOptions: o, agent: c.client.Agent, operator: c.client.Operator, dir: dir}
+	r := &recording{debugOptions: o, client: c.client, dir: dir}
 	if r.includes("pprof") && self.DebugConfig["EnableDebug"] != true {
 		r.parts = slices.DeleteFunc(r.parts, func(p string) bool { return p == "pprof" })
 		r.recordError("pprof", errors.New("enable_debug is not set on the agent"))
@@ -125,9 +125,8 @@ func recordAgent(ctx context.Context, c *invocation, o debugOptions) error {
 // because it is typically used on an unhealthy agent.
 type recording struct {
 	debugOptions
-	agent    client.Agent
-	operator client.Operator
-	dir      string
+	client *client.Client
+	dir    string
 
 	mu      sync.Mutex
 	missing []string // files that could not be captured, with their errors
@@ -137,16 +136,16 @@ func (r *recording) includes(part string) bool { return slices.Contains(r.parts,
 
 func (r *recording) run(ctx context.Context) {
 	if r.includes("agent") {
-		self, err := r.agent.Self(ctx)
+		self, err := r.client.Agent.Self(ctx)
 		r.saveJSON("agent.json", self, err)
 	}
 	if r.includes("host") {
-		host, err := r.agent.Host(ctx)
+		host, err := r.client.Agent.Host(ctx)
 		r.saveJSON("host.json", host, err)
 	}
 	if r.includes("members") {
 		for file, wan := range map[string]bool{"members.json": false, "members-wan.json": true} {
-			members, err := r.agent.Members(ctx, wan, "")
+			members, err := r.client.Agent.Members(ctx, wan, "")
 			r.saveJSON(file, members, err)
 		}
 	}
@@ -156,9 +155,9 @@ func (r *recording) run(ctx context.Context) {
 	defer wg.Wait()
 	if r.includes("raft") { // in the background, because without a leader these are slow
 		wg.Go(func() {
-			peers, err := r.operator.RaftConfiguration(ctx, true)
+			peers, err := r.client.Operator.RaftConfiguration(ctx, true)
 			r.saveJSON("raft.json", peers, err)
-			state, err := r.operator.State(ctx)
+			state, err := r.client.Operator.State(ctx)
 			r.saveJSON("autopilot.json", state, err)
 		})
 	}
@@ -180,7 +179,7 @@ func (r *recording) run(ctx context.Context) {
 // sample captures the current metrics and profiles in subdir.
 func (r *recording) sample(ctx context.Context, subdir string) {
 	if r.includes("metrics") {
-		m, err := r.agent.Metrics(ctx)
+		m, err := r.client.Agent.Metrics(ctx)
 		r.saveJSON(subdir+"/metrics.json", m, err)
 	}
 	if r.includes("pprof") {
@@ -195,14 +194,14 @@ func (r *recording) followLog(ctx context.Context) error {
 		return err
 	}
 	defer f.Close()
-	if err := r.agent.MonitorWithRecent(ctx, "debug", f); ctx.Err() == nil {
+	if err := r.client.Agent.MonitorWithRecent(ctx, "debug", f); ctx.Err() == nil {
 		return cmp.Or(err, errors.New("the agent closed the log stream"))
 	}
 	return nil
 }
 
 func (r *recording) profile(ctx context.Context, file, name string, d time.Duration) {
-	b, err := r.agent.Profile(ctx, name, int(d/time.Second))
+	b, err := r.client.Agent.Profile(ctx, name, int(d/time.Second))
 	r.save(file, b, err)
 }
 

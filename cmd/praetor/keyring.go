@@ -61,61 +61,51 @@ members, and exits with status 1.
 Afterward, set "encrypt" to the new key in every agent's configuration. A
 member that missed -install needs it there to rejoin.`,
 	options: func(fs *flag.FlagSet) action {
-		k := &keyringOptions{}
-		fs.BoolVar(&k.list, "list", false, "list the keys and how many members have each one")
-		fs.BoolVar(&k.listPrimary, "list-primary", false, "list only the primary keys and how many members use each one")
-		fs.BoolVar(&k.localOnly, "local-only", false, "with -list or -list-primary, omit other datacenters")
-		fs.StringVar(&k.install, "install", "", "install a new `KEY`")
-		fs.StringVar(&k.use, "use", "", "make an installed `KEY` the primary key")
-		fs.StringVar(&k.remove, "remove", "", "remove a `KEY` other than the primary key")
+		list := fs.Bool("list", false, "list the keys and how many members have each one")
+		listPrimary := fs.Bool("list-primary", false, "list only the primary keys and how many members use each one")
+		localOnly := fs.Bool("local-only", false, "with -list or -list-primary, omit other datacenters")
+		install := fs.String("install", "", "install a new `KEY`")
+		use := fs.String("use", "", "make an installed `KEY` the primary key")
+		remove := fs.String("remove", "", "remove a `KEY` other than the primary key")
 		fs.Int("relay-factor", 0, "")
-		return k.run
-	},
-}
-
-// keyringOptions holds the flags of the keyring command. Every field except localOnly
-// is an action, and exactly one action must be set.
-type keyringOptions struct {
-	list, listPrimary, localOnly bool
-	install, use, remove         string
-}
-
-func (k *keyringOptions) run(ctx context.Context, c *invocation) error {
-	switch {
-	case len(c.changedFlags("list", "list-primary", "install", "use", "remove")) != 1:
-		return usageError("exactly one of -list, -list-primary, -install, -use and -remove is required")
-	case k.localOnly && !k.list && !k.listPrimary:
-		return usageError("-local-only requires -list or -list-primary: key changes always apply to all datacenters")
-	case c.json && !k.list && !k.listPrimary:
-		return usageError("-format=json requires -list or -list-primary")
-	}
-	c.warnIgnored("in Praetor", "relay-factor")
-	operator := c.client.Operator
-	switch {
-	case k.install != "":
-		return changeKeyring(ctx, c, "Installing new", operator.KeyringInstall, k.install)
-	case k.use != "":
-		return changeKeyring(ctx, c, "Changing primary", operator.KeyringUse, k.use)
-	case k.remove != "":
-		return changeKeyring(ctx, c, "Removing", operator.KeyringRemove, k.remove)
-	}
-	if !c.json {
-		c.stdout.println("==> Gathering installed encryption keys...")
-	}
-	rings, err := operator.Keyrings(ctx, k.localOnly)
-	if k.listPrimary {
-		for i := range rings {
-			rings[i].Keys = rings[i].PrimaryKeys
-		}
-	}
-	return c.show(rings, err, func() {
-		for _, r := range rings {
-			if k.listPrimary {
-				r.PrimaryKeys = nil
+		return func(ctx context.Context, c *invocation) error {
+			switch {
+			case len(c.changedFlags("list", "list-primary", "install", "use", "remove")) != 1:
+				return usageError("exactly one of -list, -list-primary, -install, -use and -remove is required")
+			case *localOnly && !*list && !*listPrimary:
+				return usageError("-local-only requires -list or -list-primary: key changes always apply to all datacenters")
+			case c.json && !*list && !*listPrimary:
+				return usageError("-format=json requires -list or -list-primary")
 			}
-			printKeyring(c, r)
+			c.warnIgnored("in Praetor", "relay-factor")
+			operator := c.client.Operator
+			switch {
+			case *install != "":
+				return changeKeyring(ctx, c, "Installing new", operator.KeyringInstall, *install)
+			case *use != "":
+				return changeKeyring(ctx, c, "Changing primary", operator.KeyringUse, *use)
+			case *remove != "":
+				return changeKeyring(ctx, c, "Removing", operator.KeyringRemove, *remove)
+			}
+			if !c.json {
+				c.stdout.println("==> Gathering installed encryption keys...")
+			}
+			rings, err := operator.Keyrings(ctx, *localOnly)
+			if *listPrimary {
+				for i := range rings {
+					rings[i].Keys = rings[i].PrimaryKeys
+				}
+			}
+			return c.show(rings, err, func() {
+				for _, r := range rings {
+					if *listPrimary {
+						r.PrimaryKeys = nil
+					}
+					printKeyring(c, r)
+				}
+			})
 		}
-	})
+	},
 }
 
 // printKeyring prints the keys of a gossip pool, with the primary keys first.

@@ -203,9 +203,8 @@ func topLevelNames() []string {
 // didYouMean returns a sentence that suggests the name most similar to word, or
 // "" if no name is similar.
 func didYouMean(word string, names []string) string {
-	best := spelling.Nearest(word, names, nil)
-	if best == "" {
-		return ""
+	if best := spelling.Nearest(word, names, nil); best != "" {
+		return fmt.Sprintf(" Did you mean %q?", best)
 	}
-	return fmt.Sprintf(" Did you mean %q?", best)
+	return ""
 }

@@ -75,9 +75,6 @@ func (o *membersOptions) run(ctx context.Context, c *invocation) error {
 		return err
 	}
 	list, err := c.client.Agent.Members(ctx, o.wan, o.filter)
-	if err != nil {
-		return err
-	}
 	var listed []listedMember
 	for _, m := range list {
 		if statusPattern.MatchString(m.Status.String()) {
@@ -89,7 +86,7 @@ func (o *membersOptions) run(ctx context.Context, c *invocation) error {
 	if o.detailed {
 		header = []string{"Node", "Address", "Status", "Tags"}
 	}
-	err = showTable(c, listed, nil, header, func(m listedMember) []string {
+	err = showTable(c, listed, err, header, func(m listedMember) []string {
 		row := []string{m.Name, net.JoinHostPort(m.Addr, strconv.Itoa(int(m.Port))), m.Status}
 		if o.detailed {
 			return append(row, formatPairs(m.Tags, ","))
@@ -105,14 +102,8 @@ func (o *membersOptions) run(ctx context.Context, c *invocation) error {
 // memberType returns "server" or "client" for the role tags "consul" and "node", which
 // are Consul's names. It returns any other role unchanged.
 func memberType(m api.Member) string {
-	switch role := m.Tags["role"]; role {
-	case "consul":
-		return "server"
-	case "node":
-		return "client"
-	default:
-		return cmp.Or(role, "unknown")
-	}
+	role := m.Tags["role"]
+	return cmp.Or(map[string]string{"consul": "server", "node": "client"}[role], role, "unknown")
 }
 
 var joinCommand = command{
@@ -164,11 +155,10 @@ func join(ctx context.Context, c *invocation, wan bool) error {
 	var failures []string
 	for _, addr := range c.args {
 		err := c.client.Agent.Join(ctx, addr, wan)
-		var apiErr *client.Error
-		switch {
+		switch apiErr, refused := errors.AsType[*client.Error](err); {
 		case err == nil:
 			joined++
-		case errors.As(err, &apiErr):
+		case refused:
 			failure := fmt.Sprintf("joining %s: %s%s", addr, apiErr.Message, portHint(addr, wan))
 			failures = append(failures, string(quote(failure)))
 		default:

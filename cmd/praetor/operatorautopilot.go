@@ -52,31 +52,46 @@ configuration at the same time.
     $ praetor operator autopilot set-config -min-quorum=3
     Configuration updated!`,
 	options: func(fs *flag.FlagSet) action {
-		// Each flag adds a function that changes one setting. The functions are applied
-		// to the current configuration, so the other settings are preserved.
-		var changes []func(*api.AutopilotConfiguration)
-		autopilotFlag(fs, &changes, "cleanup-dead-servers", "remove a failed server once it has been replaced, or after 10 minutes\n(`true or false`)",
-			strconv.ParseBool, func(c *api.AutopilotConfiguration, v bool) { c.CleanupDeadServers = v })
-		autopilotFlag(fs, &changes, "last-contact-threshold", "maximum `duration` that a healthy server may go without contact with\nthe leader",
-			time.ParseDuration, func(c *api.AutopilotConfiguration, v time.Duration) { c.LastContactThreshold = api.Duration(v) })
-		autopilotFlag(fs, &changes, "max-trailing-logs", "maximum `number` of log entries that a healthy server may lag behind",
-			parsePositive, func(c *api.AutopilotConfiguration, v uint64) { c.MaxTrailingLogs = v })
-		autopilotFlag(fs, &changes, "min-quorum", "remove a server only if at least this `number` of healthy ones remain",
-			parseNumber, func(c *api.AutopilotConfiguration, v uint64) { c.MinQuorum = v })
-		autopilotFlag(fs, &changes, "server-stabilization-time", "`duration` that a new server must be healthy before it becomes a voter",
-			time.ParseDuration, func(c *api.AutopilotConfiguration, v time.Duration) { c.ServerStabilizationTime = api.Duration(v) })
-		return func(ctx context.Context, c *invocation) error { return autopilotSet(ctx, c, changes) }
+		// Each flag adds a function that changes one setting of cfg. They run once cfg holds
+		// the current configuration, so the other settings are preserved.
+		var cfg api.AutopilotConfiguration
+		var changes []func()
+		fs.Func("cleanup-dead-servers", "remove a failed server once it has been replaced, or after 10 minutes\n(`true or false`)",
+			setLater(&changes, &cfg.CleanupDeadServers, strconv.ParseBool))
+		fs.Func("last-contact-threshold", "maximum `duration` that a healthy server may go without contact with\nthe leader",
+			setLater(&changes, (*time.Duration)(&cfg.LastContactThreshold), time.ParseDuration))
+		fs.Func("max-trailing-logs", "maximum `number` of log entries that a healthy server may lag behind",
+			setLater(&changes, &cfg.MaxTrailingLogs, parsePositive))
+		fs.Func("min-quorum", "remove a server only if at least this `number` of healthy ones remain",
+			setLater(&changes, &cfg.MinQuorum, parseNumber))
+		fs.Func("server-stabilization-time", "`duration` that a new server must be healthy before it becomes a voter",
+			setLater(&changes, (*time.Duration)(&cfg.ServerStabilizationTime), time.ParseDuration))
+		return func(ctx context.Context, c *invocation) (err error) {
+			if len(changes) == 0 {
+				return usageError("specify at least one setting to change")
+			}
+			if cfg, err = c.client.Operator.Autopilot(ctx); err != nil {
+				return err
+			}
+			for _, change := range changes {
+				change()
+			}
+			ok, err := c.client.Operator.CASAutopilot(ctx, cfg)
+			if err == nil && !ok {
+				return fmt.Errorf("the configuration was changed concurrently: review it with 'praetor operator autopilot get-config' and try again")
+			}
+			return c.confirm(err, "Configuration updated!\n")
+		}
 	},
 }
 
-// autopilotFlag defines a flag that changes one autopilot setting.
-func autopilotFlag[T any](fs *flag.FlagSet, changes *[]func(*api.AutopilotConfiguration), name, usage string,
-	parse func(string) (T, error), assign func(*api.AutopilotConfiguration, T)) {
-	fs.Func(name, usage, func(s string) error {
+// setLater returns a flag parser that adds the assignment of field to changes.
+func setLater[T any](changes *[]func(), field *T, parse func(string) (T, error)) func(string) error {
+	return func(s string) error {
 		v, err := parse(s)
-		*changes = append(*changes, func(c *api.AutopilotConfiguration) { assign(c, v) })
+		*changes = append(*changes, func() { *field = v })
 		return err
-	})
+	}
 }
 
 func parseNumber(s string) (uint64, error) { return strconv.ParseUint(s, 10, 64) }
@@ -89,24 +104,6 @@ func parsePositive(s string) (uint64, error) {
 		err = errors.New("must be at least 1: followers always lag slightly, so none would be healthy")
 	}
 	return n, err
-}
-
-func autopilotSet(ctx context.Context, c *invocation, changes []func(*api.AutopilotConfiguration)) error {
-	if len(changes) == 0 {
-		return usageError("specify at least one setting to change")
-	}
-	cfg, err := c.client.Operator.Autopilot(ctx)
-	if err != nil {
-		return err
-	}
-	for _, change := range changes {
-		change(&cfg)
-	}
-	ok, err := c.client.Operator.CASAutopilot(ctx, cfg)
-	if err == nil && !ok {
-		return fmt.Errorf("the configuration was changed concurrently: review it with 'praetor operator autopilot get-config' and try again")
-	}
-	return c.confirm(err, "Configuration updated!\n")
 }
 
 var autopilotHealthCommand = command{
