@@ -1,6 +1,8 @@
 package main
 
 import (
+	"errors"
+	"log/slog"
 	"os"
 	"syscall"
 )
@@ -27,3 +29,8 @@ func reapOrphans() {}
 
 // monotonicTimeLine returns "", because there is no systemd on this system.
 func monotonicTimeLine() string { return "" }
+
+// newSyslog fails, because this system has no syslog.
+func newSyslog(_, _, _ string, _ bool, _ slog.Leveler) (slog.Handler, error) {
+	return nil, errors.New("syslog is not available on this system")
+}
