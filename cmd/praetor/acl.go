@@ -123,7 +123,8 @@ token can explain itself.
 			if len(c.args) > 0 {
 				q.Resource, q.Access, _ = strings.Cut(c.args[0], ":")
 				if q.Name = strings.Join(c.args[1:], ""); q.Access == "" || len(c.args) > 2 {
-					return usageError("expected RESOURCE:ACCESS [NAME] after the options, such as 'key:write app/config'")
+					return usageError(
+						"expected RESOURCE:ACCESS [NAME] after the options, such as 'key:write app/config'")
 				}
 			}
 			e, err := c.client.ACL.Explain(ctx, q)

@@ -160,10 +160,3 @@ func (b *textBlock) addGrants(g client.Grants, roles []client.Link) {
 		return strings.TrimSpace(t.TemplateName+" "+t.TemplateVariables.Name) + scope(t.Datacenters)
 	}))
 }
-
-func mapToStrings[T any](list []T, format func(T) string) (out []string) {
-	for _, v := range list {
-		out = append(out, format(v))
-	}
-	return out
-}

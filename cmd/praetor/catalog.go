@@ -76,7 +76,8 @@ nodes that were registered through the API.
 			}
 			return showTable(c, nodes, nil, header, func(n api.Node) []string {
 				if *detailed {
-					return []string{n.Node, n.ID, n.Address, n.Datacenter, formatPairs(n.TaggedAddresses, ", "), formatPairs(n.Meta, ", ")}
+					return []string{n.Node, n.ID, n.Address, n.Datacenter,
+						formatPairs(n.TaggedAddresses, ", "), formatPairs(n.Meta, ", ")}
 				}
 				short, _, _ := strings.Cut(n.ID, "-")
 				return []string{n.Node, short, n.Address, n.Datacenter}

@@ -42,11 +42,11 @@ Secrets are redacted, but names, addresses and node metadata are not, so
 review the archive before sharing it. index.json lists anything that could
 not be captured.`,
 	options: func(fs *flag.FlagSet) action {
-		var o debugOptions
-		fs.DurationVar(&o.duration, "duration", 2*time.Minute, "how long to record")
-		fs.DurationVar(&o.interval, "interval", 30*time.Second, "time between captures of metrics and memory")
-		fs.StringVar(&o.output, "output", "", "`name` of the archive (default: praetor-debug-TIME)")
-		fs.BoolVar(&o.archive, "archive", true, "save a .tar.gz file; if false, save a directory")
+		r := new(recording)
+		fs.DurationVar(&r.duration, "duration", 2*time.Minute, "how long to record")
+		fs.DurationVar(&r.interval, "interval", 30*time.Second, "time between captures of metrics and memory")
+		fs.StringVar(&r.output, "output", "", "`name` of the archive (default: praetor-debug-TIME)")
+		fs.BoolVar(&r.archive, "archive", true, "save a .tar.gz file; if false, save a directory")
 		fs.Func("capture", "record only this `part`; may be repeated:\n"+strings.Join(debugParts, ", "), func(s string) error {
 			if s == "cluster" { // the name used by older Consul versions
 				s = "members"
@@ -54,64 +54,72 @@ not be captured.`,
 			if !slices.Contains(debugParts, s) {
 				return errors.New("expected one of " + strings.Join(debugParts, ", "))
 			}
-			o.parts = append(o.parts, s)
+			r.parts = append(r.parts, s)
 			return nil
 		})
-		return func(ctx context.Context, c *invocation) error { return recordAgent(ctx, c, o) }
+		return r.record
 	},
 }
 
 var debugParts = []string{"agent", "host", "members", "raft", "metrics", "logs", "pprof"}
-
-type debugOptions struct {
-	duration, interval time.Duration
-	output             string
-	archive            bool
-	parts              []string
-}
 
 const (
 	debugTimeFormat   = "2006-01-02T15-04-05Z" // for file names; Windows does not allow colons
 	debugExtraTimeout = time.Minute            // for responses due at the end of the recording
 )
 
-func recordAgent(ctx context.Context, c *invocation, o debugOptions) error {
-	if o.duration < time.Second || o.interval < time.Second {
+// recording saves an agent's responses in a directory. It continues after errors,
+// because it is typically used on an unhealthy agent.
+type recording struct {
+	duration, interval time.Duration
+	output             string
+	archive            bool
+	parts              []string
+
+	client *client.Client
+	dir    string
+
+	mu      sync.Mutex
+	missing []string // files that could not be captured, with their errors
+}
+
+func (r *recording) record(ctx context.Context, c *invocation) error {
+	if r.duration < time.Second || r.interval < time.Second {
 		return usageError("-duration and -interval must be at least 1s")
 	}
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	ctx, cancel := context.WithTimeout(ctx, o.duration+debugExtraTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.duration+debugExtraTimeout)
 	defer cancel()
 	self, err := c.client.Agent.Self(ctx)
 	if err != nil {
 		return err
 	}
-	if o.parts == nil {
-		o.parts = slices.Clone(debugParts)
+	if r.parts == nil {
+		r.parts = slices.Clone(debugParts)
 	}
-	dir := filepath.Clean(cmp.Or(strings.TrimSuffix(o.output, ".tar.gz"), "praetor-debug-"+time.Now().UTC().Format(debugTimeFormat)))
-	if _, err := os.Lstat(dir + ".tar.gz"); err == nil && o.archive {
+	dir := filepath.Clean(cmp.Or(strings.TrimSuffix(r.output, ".tar.gz"), "praetor-debug-"+time.Now().UTC().Format(debugTimeFormat)))
+	if _, err := os.Lstat(dir + ".tar.gz"); err == nil && r.archive {
 		return fmt.Errorf("%s.tar.gz already exists: choose a different -output", dir)
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return fmt.Errorf("%w: choose a different -output", err)
 	}
-	r := &recording{debugOptions: o, client: c.client, dir: dir}
+	r.client, r.dir = c.client, dir
 	if r.includes("pprof") && self.DebugConfig["EnableDebug"] != true {
 		r.parts = slices.DeleteFunc(r.parts, func(p string) bool { return p == "pprof" })
 		r.recordError("pprof", errors.New("enable_debug is not set on the agent"))
 	}
-	c.stdout.printf("Recording %s for %v: %s\n", self.Config.NodeName, o.duration, strings.Join(r.parts, ", "))
+	c.stdout.printf("Recording %s for %v: %s\n", self.Config.NodeName, r.duration, strings.Join(r.parts, ", "))
 	r.run(ctx)
 	r.saveJSON("index.json", map[string]any{
-		"AgentVersion": self.Config.Version, "Duration": o.duration.String(), "Interval": o.interval.String(),
+		"AgentVersion": self.Config.Version, "Duration": r.duration.String(), "Interval": r.interval.String(),
 		"Targets": r.parts, "Missing": r.missing,
 	}, nil)
 	for _, m := range r.missing {
 		c.stderr.println("Warning: not recorded: " + m)
 	}
-	if o.archive {
+	if r.archive {
 		if err := archiveDir(dir); err != nil {
 			return fmt.Errorf("%w; the files are in %s", err, dir)
 		}
@@ -119,17 +127,6 @@ func recordAgent(ctx context.Context, c *invocation, o debugOptions) error {
 	}
 	c.stdout.println("Saved debug archive: " + dir)
 	return nil
-}
-
-// recording saves an agent's responses in a directory. It continues after errors,
-// because it is typically used on an unhealthy agent.
-type recording struct {
-	debugOptions
-	client *client.Client
-	dir    string
-
-	mu      sync.Mutex
-	missing []string // files that could not be captured, with their errors
 }
 
 func (r *recording) includes(part string) bool { return slices.Contains(r.parts, part) }

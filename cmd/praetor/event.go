@@ -37,7 +37,8 @@ To list received events: curl localhost:8500/v1/event/list?name=deploy`,
 			case e.Name == "":
 				return usageError("-name is required")
 			case len(c.args) > 1:
-				return usageError(fmt.Sprintf("expected one payload, got %d arguments: quote the payload if it contains spaces", len(c.args)))
+				return usageError(fmt.Sprintf(
+					"expected one payload, got %d arguments: quote the payload if it contains spaces", len(c.args)))
 			case len(c.args) == 1:
 				e.Payload = []byte(c.args[0])
 			}

@@ -73,7 +73,8 @@ member that missed -install needs it there to rejoin.`,
 			case len(c.changedFlags("list", "list-primary", "install", "use", "remove")) != 1:
 				return usageError("exactly one of -list, -list-primary, -install, -use and -remove is required")
 			case *localOnly && !*list && !*listPrimary:
-				return usageError("-local-only requires -list or -list-primary: key changes always apply to all datacenters")
+				return usageError(
+					"-local-only requires -list or -list-primary: key changes always apply to all datacenters")
 			case c.json && !*list && !*listPrimary:
 				return usageError("-format=json requires -list or -list-primary")
 			}

@@ -183,7 +183,8 @@ Locking: -acquire locks the key with a session (see 'session create'), and
 		var o kvPutOptions
 		fs.Uint64Var(&o.entry.Flags, "flags", 0, "application-defined `number` to store with the value")
 		fs.BoolVar(&o.cas, "cas", false, "write only if the key's ModifyIndex equals -modify-index")
-		fs.Uint64Var(&o.entry.ModifyIndex, "modify-index", 0, "expected `index` for -cas; 0 means the key must not exist")
+		fs.Uint64Var(&o.entry.ModifyIndex, "modify-index", 0,
+			"expected `index` for -cas; 0 means the key must not exist")
 		fs.BoolVar(&o.base64, "base64", false, "decode the data from base64 before writing")
 		fs.BoolVar(&o.acquire, "acquire", false, "acquire the key's lock with -session, and write only on success")
 		fs.BoolVar(&o.release, "release", false, "release the key's lock held by -session, and write")

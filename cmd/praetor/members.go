@@ -41,7 +41,8 @@ Exits with status 2 if no member matches.`,
 		fs.StringVar(&o.status, "status", ".*", "list only members whose status matches this `regexp`,\nsuch as 'failed|left'")
 		fs.BoolVar(&o.wan, "wan", false, "list the servers in the WAN pool (the request goes to a server)")
 		fs.StringVar(&o.segment, "segment", "", "")
-		fs.BoolVar(&o.check, "check", false, "with -wan, test gossip and RPC connectivity from the agent's server\nto every server in the WAN pool")
+		fs.BoolVar(&o.check, "check", false,
+			"with -wan, test gossip and RPC connectivity from the agent's server\nto every server in the WAN pool")
 		return o.run
 	},
 }

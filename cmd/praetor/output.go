@@ -174,9 +174,13 @@ func (c *invocation) warn(warnings ...string) {
 
 // formatPairs formats m as key=value pairs, sorted by key and joined by separator.
 func formatPairs(m map[string]string, separator string) string {
-	var list []string
-	for _, k := range slices.Sorted(maps.Keys(m)) {
-		list = append(list, k+"="+m[k])
+	pairs := mapToStrings(slices.Sorted(maps.Keys(m)), func(k string) string { return k + "=" + m[k] })
+	return strings.Join(pairs, separator)
+}
+
+func mapToStrings[T any](list []T, format func(T) string) (out []string) {
+	for _, v := range list {
+		out = append(out, format(v))
 	}
-	return strings.Join(list, separator)
+	return out
 }

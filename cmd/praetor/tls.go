@@ -272,10 +272,7 @@ func checkCertificate(c *invocation, caFile, keyFile string, names []string) err
 		return err
 	}
 	leaf, now := chain[0], time.Now()
-	certNames := slices.Clone(leaf.DNSNames)
-	for _, ip := range leaf.IPAddresses {
-		certNames = append(certNames, ip.String())
-	}
+	certNames := slices.Concat(leaf.DNSNames, mapToStrings(leaf.IPAddresses, net.IP.String))
 	c.stdout.table([][]string{
 		{"Names:", strings.Join(certNames, ", ")},
 		{"Issuer:", leaf.Issuer.CommonName},

@@ -200,7 +200,8 @@ func (o watchOptions) validate() error {
 }
 
 // read returns the current state of the watched data. The options must be valid.
-func (o watchOptions) read(ctx context.Context, c *client.Client, q client.QueryOptions) (any, client.QueryMeta, error) {
+func (o watchOptions) read(ctx context.Context, c *client.Client,
+	q client.QueryOptions) (any, client.QueryMeta, error) {
 	switch o.kind {
 	case "key":
 		return c.KV.Get(ctx, o.key, q)
