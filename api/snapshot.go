@@ -17,6 +17,7 @@ import (
 	"praetor/internal/acl"
 	"praetor/internal/consulsnap"
 	"praetor/internal/header"
+	"praetor/internal/lib/panics"
 	"praetor/internal/lib/slowlock"
 	"praetor/internal/state"
 )
@@ -181,7 +182,10 @@ func (a *API) uploadChunks(c *call, u *upload, saved io.Reader, size uint64) err
 		}
 		if n > 0 {
 			cmd := u.chunk(u.id, u.size, chunk[:n])
-			writing.Go(func() { writeErr = a.writeUnconditional(c, cmd) })
+			writing.Go(func() {
+				defer panics.Recover(nil, &writeErr)
+				writeErr = a.writeUnconditional(c, cmd)
+			})
 			u.checksum.Write(chunk[:n])
 			u.size += uint64(n)
 		}

@@ -16,6 +16,7 @@ import (
 	"praetor/internal/agent/transport/mux"
 	"praetor/internal/agent/trust"
 	"praetor/internal/header"
+	"praetor/internal/lib/panics"
 	"praetor/internal/lib/progress"
 	"praetor/internal/lib/wire"
 	"praetor/internal/server"
@@ -167,33 +168,38 @@ func (p *Port) serve(ctx context.Context, raw net.Conn) {
 	}
 	r := bufio.NewReaderSize(c, 64<<10)
 	c.SetReadDeadline(time.Now().Add(helloTimeout))
-	kind := caller.Protocol
-	if kind != portPeer && kind != portBindings {
+	if caller.Protocol != portPeer && caller.Protocol != portBindings {
 		var release func()
 		release, err = p.admit(c)
 		untrackConn := untrack
 		untrack = func() { release(); untrackConn() }
 	}
-	switch {
-	case err != nil:
-	case kind == portPeer:
-		err = p.servePeer(ctx, c, r)
-	case kind == portBindings && p.bindings != nil:
-		err = p.serveBindings(c, r)
-	case kind == portMux:
-		err = mux.Serve(context.WithValue(ctx, foreignKey{}, caller.Foreign), c, p.handler, p.log)
-	case kind == portHTTP:
+	if err == nil && caller.Protocol == portHTTP {
 		c.SetReadDeadline(time.Time{})
 		p.forwarded.handOff(&handoffConn{Conn: c, r: r, onClose: untrack, foreign: caller.Foreign})
 		return
-	default:
-		err = fmt.Errorf("unknown protocol byte %#x", kind)
+	} else if err == nil {
+		err = p.serveFrames(ctx, c, r, caller)
 	}
 	untrack()
 	c.Close()
 	if err != nil && !errors.Is(err, io.EOF) && ctx.Err() == nil {
 		p.log.Debug("server port: connection closed", "from", c.RemoteAddr(), "reason", err)
 	}
+}
+
+// serveFrames serves a connection with any protocol but HTTP/2.
+func (p *Port) serveFrames(ctx context.Context, c net.Conn, r *bufio.Reader, caller trust.Caller) (err error) {
+	defer panics.Recover(p.log, &err)
+	switch kind := caller.Protocol; {
+	case kind == portPeer:
+		return p.servePeer(ctx, c, r)
+	case kind == portBindings && p.bindings != nil:
+		return p.serveBindings(c, r)
+	case kind == portMux:
+		return mux.Serve(context.WithValue(ctx, foreignKey{}, caller.Foreign), c, p.handler, p.log)
+	}
+	return fmt.Errorf("unknown protocol byte %#x", caller.Protocol)
 }
 
 // servePeer receives another server's messages.
