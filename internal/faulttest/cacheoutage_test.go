@@ -49,9 +49,6 @@ func changeDuringOutage(in *incident) {
 		u := u.asserting(survivesOutage)
 		u.wantWebAt(true, external, u.via.addr.String(), neighbor.addr.String())
 		u.within(syncTimeout, func() { u.put("agent/service/deregister/web", nil) })
-		if in.CacheDNS { // until its blocking query fails, a cached result counts as current
-			in.sleep(time.Until(start.Add(30 * time.Second)))
-		}
 		u.wantWebAt(true, external, neighbor.addr.String())
 		in.crash(neighbor)
 		u.asserting(recovers).within(recoveryTimeout, func() {

@@ -122,11 +122,11 @@ func (c *Cache) Lookup(ctx context.Context, r Request) (Answer, error) {
 	switch {
 	case !known:
 		return c.lookupUnknown(ctx, r.whole())
+	case c.outageOf(r.Datacenter) != nil: // a watch may take much longer to notice
+		return c.fallBack(r, last)
 	case cfg.UseCache && tokenCurrent && r.isServedBy(last, cfg.MaxAge):
 		c.hits.Add(1)
 		return last.Value, nil
-	case c.outageOf(r.Datacenter) != nil:
-		return c.fallBack(r, last)
 	case last.Watched && !last.FailingSince.IsZero() && tokenCurrent:
 		// After an outage, all watched names are in this state at once.
 		if !c.tryRefetch() {
