@@ -98,7 +98,10 @@ func TestNodesOfCachedInstancesResolveDuringOutage(t *testing.T) {
 				t.Errorf("node %s: %+v, %v; want found = %v", name, n, err, found)
 			}
 		}
-		wantNode(s.DNSSource, "a", true) // this lookup discovers the outage
+		start := time.Now()
+		if wantNode(s.DNSSource, "a", true); time.Since(start) != fallbackWait { // this lookup discovers the outage
+			t.Errorf("the first lookup took %v, want %v", time.Since(start), fallbackWait)
+		}
 		wantNode(s.DNSSource, "b", true)
 		wantNode(s.DNSSource, "d", false)
 		wantNode(source(s.Finder, "another token"), "a", false)

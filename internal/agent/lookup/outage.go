@@ -82,6 +82,9 @@ func (c *Cache) suspectSlow(r Request) {
 // its client gets an error before it times out.
 func (c *Cache) cancelIfOutage(ctx context.Context, cancel context.CancelFunc, r Request) {
 	c.suspectSlow(r)
+	if _, known := c.lastKnown(r); known && r.cacheable { // such as the node of a cached instance
+		cancel()
+	}
 	select {
 	case <-time.After(fallbackWait + 50*time.Millisecond): // just after track has decided
 		if c.outageOf(r.Datacenter) != nil {
