@@ -30,12 +30,8 @@ func (a *API) agentRoutes() []route {
 func (a *API) agentSelf(*call) (any, error) {
 	self := a.cfg.Agent.Self()
 	self.Meta = orEmptyMap(self.Meta)
-	if self.DebugConfig == nil {
-		self.DebugConfig = map[string]any{}
-	}
-	if self.Stats == nil {
-		self.Stats = map[string]map[string]string{}
-	}
+	self.DebugConfig = orEmptyMap(self.DebugConfig)
+	self.Stats = orEmptyMap(self.Stats)
 	self.Member.Tags = orEmptyMap(self.Member.Tags)
 	return self, nil
 }
@@ -117,27 +113,20 @@ func (a *API) agentReload(c *call) (any, error) {
 	return nil, err
 }
 
-func (a *API) agentMaintenance(c *call) (any, error) { return a.setMaintenance(c, "") }
+func (a *API) agentMaintenance(c *call) (any, error) { return a.setMaintenance(c, "", "this node") }
 
 // setMaintenance enables or disables maintenance mode for a service, or for the whole
-// node if service is empty.
-func (a *API) setMaintenance(c *call, service string) (any, error) {
+// node if service is empty. subject names either one in the default reason.
+func (a *API) setMaintenance(c *call, service, subject string) (any, error) {
 	if !c.params.has("enable") {
 		return nil, Invalidf("Missing value for enable: add ?enable=true or ?enable=false")
 	}
 	if err := checkMultiline("Reason", c.params.text("reason")); err != nil {
 		return nil, err
 	}
-	reason := cmp.Or(c.params.text("reason"), defaultMaintenanceReason(service))
+	reason := cmp.Or(c.params.text("reason"),
+		"Maintenance mode is enabled for "+subject+", but no reason was provided. This is a default message.")
 	return nil, a.cfg.Agent.Maintenance(c.contextWithToken(), service, c.params.flag("enable"), reason)
-}
-
-func defaultMaintenanceReason(service string) string {
-	subject := "this node"
-	if service != "" {
-		subject = "this service"
-	}
-	return "Maintenance mode is enabled for " + subject + ", but no reason was provided. This is a default message."
 }
 
 // agentLogRoutes returns the routes for inspecting the agent's log and its host.

@@ -104,7 +104,7 @@ func (a *API) agentServiceMaintenance(c *call) (any, error) {
 	if err := a.reauthorize(c, "service"); err != nil {
 		return nil, err
 	}
-	return a.setMaintenance(c, c.pathArg)
+	return a.setMaintenance(c, c.pathArg, "this service")
 }
 
 // agentCheckRoutes returns the routes for the checks registered with this agent.
@@ -229,10 +229,10 @@ func (a *API) agentHealthByID(c *call) (any, error) {
 	for _, s := range a.cfg.Agent.Services() {
 		if s.ID == c.pathArg && c.caller.MayReadService(s) {
 			h, rank := a.serviceHealth(s, c.canReadCheck)
-			return c.healthResponse(rank, h)
+			return c.formatHealth(healthStatuses[rank].code, h.AggregatedStatus, h)
 		}
 	}
-	return c.healthNotFound("unknown service ID: "+c.pathArg, struct {
+	return c.formatHealth(http.StatusNotFound, "unknown service ID: "+c.pathArg, struct {
 		AggregatedStatus string
 		Service, Checks  *struct{}
 	}{AggregatedStatus: catalog.Critical})
@@ -251,9 +251,9 @@ func (a *API) agentHealthByName(c *call) (any, error) {
 		}
 	}
 	if len(list) == 0 {
-		return c.healthNotFound("unknown service name: "+c.pathArg, []ServiceHealth{})
+		return c.formatHealth(http.StatusNotFound, "unknown service name: "+c.pathArg, []ServiceHealth{})
 	}
-	return c.healthResponse(worst, list)
+	return c.formatHealth(healthStatuses[worst].code, healthStatuses[worst].name, list)
 }
 
 // serviceHealth returns a service together with its own and the node's checks. worst is
@@ -279,16 +279,6 @@ func healthRank(c *catalog.Check) int {
 		}
 	}
 	return len(healthStatuses) - 1 // treat an unknown status as the worst
-}
-
-// healthResponse returns value with the status code of healthStatuses[rank].
-func (c *call) healthResponse(rank int, value any) (any, error) {
-	return c.formatHealth(healthStatuses[rank].code, healthStatuses[rank].name, value)
-}
-
-// healthNotFound returns the response for an unknown service.
-func (c *call) healthNotFound(reason string, value any) (any, error) {
-	return c.formatHealth(http.StatusNotFound, reason, value)
 }
 
 // formatHealth returns value with the given status code or, if the client requested

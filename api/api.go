@@ -141,7 +141,7 @@ func New(cfg Config) *API {
 	a.SetRates(cfg.Rates)
 	a.router = newRouter(a.statusRoutes(), a.kvRoutes(), a.sessionRoutes(), a.txnRoutes(), a.catalogRoutes(), a.overviewRoutes(), a.healthRoutes(), a.queryRoutes(),
 		a.agentRoutes(), a.diagnosisRoutes(), a.agentLogRoutes(), a.eventRoutes(), a.agentServiceRoutes(), a.agentCheckRoutes(),
-		a.agentHealthRoutes(), a.operatorRoutes(), a.usageRoutes(), a.autopilotRoutes(), a.keyringRoutes(), a.coordinateRoutes(), a.snapshotRoutes(), a.historyRoutes(), a.aclRoutes())
+		a.agentHealthRoutes(), a.operatorRoutes(), a.autopilotRoutes(), a.keyringRoutes(), a.coordinateRoutes(), a.snapshotRoutes(), a.historyRoutes(), a.aclRoutes())
 	a.cache = cache.New[string, *inprocess.Response](cfg.Context, cacheLimits, cfg.Jitter)
 	a.cache.ServersLostAt = cfg.ServersLostAt
 	return a
@@ -268,7 +268,7 @@ func (a *API) serveUncached(w http.ResponseWriter, r *http.Request) {
 func checkTenant(h http.Header) error {
 	for _, name := range []string{"X-Consul-Namespace", "X-Consul-Partition"} {
 		if v := h.Get(name); v != "" && !defaultOnly.accepts(v, false) {
-			return Invalidf("Invalid value %q of header %s: expected %s", v, name, paramTypeHints[defaultOnly])
+			return Invalidf("Invalid value %q of header %s: expected %s", v, name, paramTypes[defaultOnly].hint)
 		}
 	}
 	return nil

@@ -56,11 +56,10 @@ func (a *API) autopilotSet(c *call) (any, error) {
 	if err := config.Validate(); err != nil {
 		return nil, invalid(err)
 	}
-	cmd := state.SetAutopilotCommand(config)
 	if c.params.has("cas") {
-		cmd = state.CASAutopilotCommand(config, c.params.number("cas"))
+		return a.write(c, state.CASAutopilotCommand(config, c.params.number("cas")))
 	}
-	return a.write(c, cmd)
+	return a.write(c, state.SetAutopilotCommand(config))
 }
 
 // autopilotHealth returns the health of the servers. The status is 429 if any server is

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"net/http"
 	"strconv"
 	"strings"
@@ -41,13 +42,13 @@ func (a *API) readCached(c *call) (any, error) {
 	}
 	key, r := c.cacheKey()
 	e, _ := a.cache.Get(key)
-	if !e.FailingSince.IsZero() && directives.allowsAge(a.entryAge(e)) { // the servers may be back
+	if !e.FailingSince.IsZero() && a.entryAge(e) <= directives.maxAge { // the servers may be back
 		ctx, cancel := context.WithTimeout(c.r.Context(), revalidateWait)
 		a.cache.Refresh(ctx, key)
 		cancel()
 		e, _ = a.cache.Get(key)
 	}
-	hit := e.Watched && directives.allowsAge(a.entryAge(e))
+	hit := e.Watched && a.entryAge(e) <= directives.maxAge
 	if !hit {
 		sent := time.Now()
 		resp, gaveUp, err := a.revalidate(c.r.Context(), r, e, directives)
@@ -189,24 +190,22 @@ func (c *call) cacheKey() (key string, r *http.Request) {
 // cacheControl holds the parsed Cache-Control header of a request.
 type cacheControl struct {
 	maxAge       time.Duration // older responses must be refetched; -1 means always refetch
-	hasMaxAge    bool          // whether maxAge is set
 	staleIfError time.Duration // maximum age to accept if fetching fails; -1 accepts none
 }
 
-// allowsAge reports whether a response of the given age can be used without refetching
-// it.
-func (cc cacheControl) allowsAge(age time.Duration) bool { return !cc.hasMaxAge || age <= cc.maxAge }
+// anyAge is the maxAge of a request that does not set one.
+const anyAge = math.MaxInt64
 
 // parseCacheControl parses a Cache-Control header. Directives are separated by commas
 // or, as in Consul's documentation, by spaces. Directives that Consul does not support
 // are ignored.
 func parseCacheControl(header string) (cacheControl, error) {
-	cc := cacheControl{staleIfError: -1}
+	cc := cacheControl{maxAge: anyAge, staleIfError: -1}
 	for _, word := range strings.FieldsFunc(header, func(r rune) bool { return r == ',' || r == ' ' }) {
 		name, value, _ := strings.Cut(word, "=")
 		switch name = strings.ToLower(name); name {
 		case "must-revalidate":
-			cc.hasMaxAge, cc.maxAge = true, -1
+			cc.maxAge = -1
 		case "max-age", "stale-if-error":
 			// 31 bits keep the duration from overflowing.
 			seconds, err := strconv.ParseUint(value, 10, 31)
@@ -218,9 +217,9 @@ func parseCacheControl(header string) (cacheControl, error) {
 			case name == "stale-if-error":
 				cc.staleIfError = age
 			case seconds == 0:
-				cc.hasMaxAge, cc.maxAge = true, -1
-			case !cc.hasMaxAge:
-				cc.hasMaxAge, cc.maxAge = true, age
+				cc.maxAge = -1
+			case cc.maxAge == anyAge:
+				cc.maxAge = age
 			}
 		}
 	}

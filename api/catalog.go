@@ -203,8 +203,7 @@ func (a *API) readNode(c *call, build func(*Node, []Service) any) (any, error) {
 			return build(nil, []Service{}), index
 		}
 		services = filterByACL(c, services, c.caller.MayReadService)
-		n := toAPINode(node)
-		return build(&n, mapSlice(filterSlice(services, matches), toAPIService)), index
+		return build(new(toAPINode(node)), mapSlice(filterSlice(services, matches), toAPIService)), index
 	})
 }
 

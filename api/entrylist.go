@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"praetor/catalog"
@@ -179,47 +180,28 @@ var needsNoEscape = func() (table [256]bool) {
 // appendString appends s as a JSON string. Like encoding/json, it replaces invalid
 // UTF-8 with U+FFFD and escapes <, > and &.
 func appendString(b []byte, s string) []byte {
-	const hex = "0123456789abcdef"
 	b = append(b, '"')
 	start := 0
 	for i := 0; i < len(s); {
-		c := s[i]
-		if needsNoEscape[c] {
+		if needsNoEscape[s[i]] {
 			i++
 			continue
 		}
-		if c >= utf8.RuneSelf {
-			r, n := utf8.DecodeRuneInString(s[i:])
-			if r == utf8.RuneError && n == 1 {
-				b = append(append(b, s[start:i]...), `\ufffd`...)
-				start = i + 1
-			} else if r == '\u2028' || r == '\u2029' { // line terminators in JavaScript
-				b = append(append(b, s[start:i]...), `\u202`...)
-				b = append(b, hex[r&0xf])
-				start = i + n
-			}
-			i += n
-			continue
+		r, n := utf8.DecodeRuneInString(s[i:])
+		if n == 1 || r == '\u2028' || r == '\u2029' { // line terminators in JavaScript
+			b = appendEscaped(append(b, s[start:i]...), r)
+			start = i + n
 		}
-		i++
-		b = append(b, s[start:i-1]...)
-		start = i
-		switch c {
-		case '"', '\\':
-			b = append(b, '\\', c)
-		case '\b':
-			b = append(b, '\\', 'b')
-		case '\f':
-			b = append(b, '\\', 'f')
-		case '\n':
-			b = append(b, '\\', 'n')
-		case '\r':
-			b = append(b, '\\', 'r')
-		case '\t':
-			b = append(b, '\\', 't')
-		default:
-			b = append(b, '\\', 'u', '0', '0', hex[c>>4], hex[c&0xf])
-		}
+		i += n
 	}
 	return append(append(b, s[start:]...), '"')
+}
+
+// appendEscaped appends the escape sequence for r, which must be less than U+10000.
+func appendEscaped(b []byte, r rune) []byte {
+	const short, letters, hex = "\"\\\b\f\n\r\t", `"\bfnrt`, "0123456789abcdef"
+	if i := strings.IndexRune(short, r); i >= 0 {
+		return append(b, '\\', letters[i])
+	}
+	return append(b, '\\', 'u', hex[r>>12], hex[r>>8&0xf], hex[r>>4&0xf], hex[r&0xf])
 }

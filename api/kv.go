@@ -87,12 +87,19 @@ func (a *API) kvPut(c *call) (any, error) {
 	if err := setCondition(&cmd, c.params); err != nil {
 		return nil, err
 	}
+	return a.writeKV(c, cmd)
+}
+
+// writeKV validates and writes a command, and reports whether its condition held. As in
+// Consul, a rejection has the status 500, which means "try again": the session, node or
+// check that the command names may soon exist.
+func (a *API) writeKV(c *call, cmd kv.Command) (bool, error) {
 	if err := cmd.Validate(); err != nil {
-		return nil, invalid(err)
+		return false, invalid(err)
 	}
 	res, err := a.submit(c, state.KVCommand(cmd))
 	if err == nil && res.Err != "" {
-		err = errors.New(res.Err) // the session does not exist: 500, as in Consul
+		err = errors.New(res.Err)
 	}
 	return res.OK, err
 }
@@ -125,27 +132,20 @@ func setCondition(cmd *kv.Command, q query) error {
 func (a *API) kvDelete(c *call) (any, error) {
 	cmd := kv.Command{Op: kv.OpDelete, Key: c.pathArg}
 	if c.params.flag("recurse") {
-		// An unknown parameter, such as ?prefix, may have been intended to limit the
-		// deletion.
-		if name := c.params.firstUnknown(); name != "" {
-			return nil, Invalidf("Unknown parameter %.40q: a recursive delete does not allow unknown parameters", name)
-		}
-		if c.pathArg == "" && !strings.HasSuffix(c.r.URL.Path, "/") {
-			return nil, Invalidf("Missing key name: to delete all keys, use /v1/kv/ with the trailing slash")
-		}
-	}
-	switch {
-	case c.params.flag("recurse") && c.params.has("cas"):
-		return nil, Invalidf("Cannot specify ?recurse with ?cas: check-and-set applies to a single key")
-	case c.params.flag("recurse"):
 		cmd.Op = kv.OpDeleteTree // an empty prefix matches all keys
-	case c.params.has("cas"):
-		cmd.Op, cmd.CAS = kv.OpDeleteCAS, c.params.number("cas")
-	}
-	if cmd.Op != kv.OpDeleteTree {
-		if err := checkKey(c.pathArg); err != nil {
-			return nil, err
+		switch name := c.params.firstUnknown(); {
+		case name != "": // a parameter such as ?prefix may have been intended to limit the deletion
+			return nil, Invalidf("Unknown parameter %.40q: a recursive delete does not allow unknown parameters", name)
+		case c.pathArg == "" && !strings.HasSuffix(c.r.URL.Path, "/"):
+			return nil, Invalidf("Missing key name: to delete all keys, use /v1/kv/ with the trailing slash")
+		case c.params.has("cas"):
+			return nil, Invalidf("Cannot specify ?recurse with ?cas: check-and-set applies to a single key")
 		}
+	} else if err := checkKey(c.pathArg); err != nil {
+		return nil, err
+	}
+	if c.params.has("cas") {
+		cmd.Op, cmd.CAS = kv.OpDeleteCAS, c.params.number("cas")
 	}
 	return a.write(c, state.KVCommand(cmd))
 }
@@ -168,14 +168,13 @@ func checkKey(key string) error {
 // have been reaped, and when the client has seen a newer state than this server has.
 type changesResponse struct {
 	kv.Changes
-	index, since uint64
+	// index is the index of the state that was read, rather than that of the last change
+	// under the prefix. Otherwise, the index of a client that watches an idle prefix would
+	// become older than the oldest tombstone, and the client would have to download all
+	// keys again.
+	index uint64
+	since uint64
 }
-
-// responseIndex returns the index of the state that was read, rather than that of the
-// last change under the prefix. Otherwise, the index of a client that watches an idle
-// prefix would become older than the oldest tombstone, and the client would have to
-// download all keys again.
-func (c changesResponse) responseIndex() uint64 { return c.index }
 
 // appendJSON appends the changes as JSON. The first response may contain every key, so
 // the lists may be flushed in chunks.

@@ -21,9 +21,8 @@ type keyPage struct {
 // kvList lists the names (?keys) or entries (?recurse) under a prefix. Every page has
 // the index of the whole prefix.
 func (a *API) kvList(c *call) (any, error) {
-	l := kv.Listing{Prefix: c.pathArg, After: c.params.text("after")}
-	namesOnly := c.params.flag("keys")
-	if namesOnly {
+	l := kv.Listing{Prefix: c.pathArg, After: c.params.text("after"), NamesOnly: c.params.flag("keys")}
+	if l.NamesOnly {
 		l.Separator = c.params.text("separator")
 	}
 	value, err := a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
@@ -33,7 +32,7 @@ func (a *API) kvList(c *call) (any, error) {
 			c.recordFiltered(!v.KV.Hides(l.Prefix, c.caller.MayReadKeysFrom))
 			l.Visible = c.caller.MayReadKeysFrom
 		}
-		return readKeyPage(v.KV, l, namesOnly, c.params.number("limit")), v.KV.PrefixIndex(l.Prefix, w)
+		return readKeyPage(v.KV, l, c.params.number("limit")), v.KV.PrefixIndex(l.Prefix, w)
 	})
 	if err != nil {
 		return nil, err
@@ -45,7 +44,7 @@ func (a *API) kvList(c *call) (any, error) {
 	switch {
 	case len(page.entries) > 0:
 		return page.entries, nil
-	case len(page.names) > 0, namesOnly && l.Prefix == "": // listing all keys never returns 404
+	case len(page.names) > 0, l.NamesOnly && l.Prefix == "": // listing all keys never returns 404
 		return orEmpty(page.names), nil
 	}
 	return notFound{}, nil
@@ -53,14 +52,13 @@ func (a *API) kvList(c *call) (any, error) {
 
 // readKeyPage returns the first limit names or entries of a listing, or all of them if
 // limit is 0.
-func readKeyPage(s *kv.State, l kv.Listing, namesOnly bool, limit uint64) (page keyPage) {
-	l.NamesOnly = namesOnly
+func readKeyPage(s *kv.State, l kv.Listing, limit uint64) (page keyPage) {
 	for name, e := range s.Scan(l) {
 		switch {
 		case limit > 0 && uint64(len(page.names)+len(page.entries)) == limit:
 			page.more = true
 			return page
-		case namesOnly:
+		case l.NamesOnly:
 			page.names = append(page.names, name)
 		default:
 			page.entries = append(page.entries, e)

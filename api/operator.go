@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -17,7 +18,7 @@ type TransferResult struct{ Success bool }
 // raftProtocolVersion is the ProtocolVersion that every server reports.
 const raftProtocolVersion = "3"
 
-// operatorRoutes returns the routes for managing Raft.
+// operatorRoutes returns the routes for managing Raft and the datacenters.
 func (a *API) operatorRoutes() []route {
 	return []route{
 		{path: "/v1/operator/raft/configuration", audience: anyone, methods: get("", operatorRead, a.raftConfiguration)},
@@ -26,6 +27,10 @@ func (a *API) operatorRoutes() []route {
 			{"PUT", "id", operatorWrite, a.raftTransfer},
 			{"POST", "id", operatorWrite, a.raftTransfer},
 		}},
+		{path: "/v1/operator/usage", audience: anyone, methods: get("global", operatorRead, a.operatorUsage)},
+		{path: "/v1/operator/wan", audience: anyone, leaderless: true, methods: get("", operatorRead, a.operatorWAN)},
+		{path: "/v1/operator/datacenters", audience: anyone, leaderless: true, methods: get("", operatorRead, a.operatorDatacenters)},
+		{path: "/v1/operator/datacenter/accept/", audience: anyone, leaderless: true, methods: put("cluster", operatorOrRecovery, a.acceptDatacenter)},
 	}
 }
 
@@ -43,9 +48,7 @@ func (a *API) raftConfiguration(c *call) (any, error) {
 	for i := range servers {
 		s := &servers[i]
 		s.ProtocolVersion, s.LastIndex = raftProtocolVersion, lastIndexByID[s.ID]
-		if s.Node == "" {
-			s.Node = "(unknown)"
-		}
+		s.Node = cmp.Or(s.Node, "(unknown)")
 	}
 	return RaftConfiguration{Servers: append([]RaftServer{}, servers...), Index: index}, nil
 }
@@ -93,15 +96,6 @@ func (a *API) raftTransfer(c *call) (any, error) {
 // meshKinds are the kinds of services in a service mesh. Praetor stores them
 // but does not act on them.
 var meshKinds = []string{"api-gateway", "connect-proxy", "ingress-gateway", "mesh-gateway", "terminating-gateway"}
-
-func (a *API) usageRoutes() []route {
-	return []route{
-		{path: "/v1/operator/usage", audience: anyone, methods: get("global", operatorRead, a.operatorUsage)},
-		{path: "/v1/operator/wan", audience: anyone, leaderless: true, methods: get("", operatorRead, a.operatorWAN)},
-		{path: "/v1/operator/datacenters", audience: anyone, leaderless: true, methods: get("", operatorRead, a.operatorDatacenters)},
-		{path: "/v1/operator/datacenter/accept/", audience: anyone, leaderless: true, methods: put("cluster", operatorOrRecovery, a.acceptDatacenter)},
-	}
-}
 
 // operatorUsage counts the registered nodes and services. With ?global, it includes all
 // known datacenters. It does not support blocking, because almost every write changes

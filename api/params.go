@@ -71,15 +71,17 @@ const ignorableOnDelete = "connect format global hash merge-central-config near 
 // write could then overwrite a value unintentionally.
 const writeGuards = "acquire cas datacenter dc release"
 
-// paramTypeHints describes the valid values of each parameter type, for error messages.
-var paramTypeHints = map[paramType]string{
-	flag:        "true or false, or no value for true",
-	boolean:     "true or false",
-	number:      "a number between 0 and 18446744073709551615",
-	positive:    "a number between 1 and 18446744073709551615",
-	duration:    "a duration such as 10s or 5m",
-	pair:        "a pair such as key:value",
-	defaultOnly: "default or an empty value, because Praetor does not support namespaces, partitions or peers",
+// paramTypes holds the name of each parameter type, for the reference, and a description of
+// its valid values, for error messages.
+var paramTypes = [...]struct{ name, hint string }{
+	text:        {"text", ""},
+	flag:        {"flag", "true or false, or no value for true"},
+	boolean:     {"boolean", "true or false"},
+	number:      {"number", "a number between 0 and 18446744073709551615"},
+	positive:    {"number", "a number between 1 and 18446744073709551615"},
+	duration:    {"duration", "a duration such as 10s or 5m"},
+	pair:        {"key:value", "a pair such as key:value"},
+	defaultOnly: {"default", "default or an empty value, because Praetor does not support namespaces, partitions or peers"},
 }
 
 // query is a request's validated query string.
@@ -188,7 +190,7 @@ func (m method) paramType(name string) paramType {
 // set, a flag's value must be recognizably true or false.
 func checkValue(name string, typ paramType, v string, strict bool) error {
 	if !typ.accepts(v, strict) && (v != "" || typ == positive || !containsWord(blankAllowedParams, name)) {
-		return Invalidf("Invalid value %.1000q for parameter %q: expected %s", v, name, paramTypeHints[typ])
+		return Invalidf("Invalid value %.1000q for parameter %q: expected %s", v, name, paramTypes[typ].hint)
 	}
 	return nil
 }
@@ -242,11 +244,8 @@ func (t paramType) accepts(v string, strict bool) bool {
 		n, err := strconv.ParseUint(v, 10, 64)
 		return err == nil && n > 0
 	case duration:
-		var d time.Duration
-		d, err = time.ParseDuration(v)
-		if d < 0 {
-			return false
-		}
+		d, err := time.ParseDuration(v)
+		return err == nil && d >= 0
 	case defaultOnly:
 		return v == "" || v == "default"
 	case pair:

@@ -32,9 +32,6 @@ func (a *API) queryRoutes() []route {
 	}
 }
 
-// queryCreateResponse is the response to creating a query.
-type queryCreateResponse struct{ ID string }
-
 func (a *API) queryList(c *call) (any, error) {
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		list, index := v.Catalog.Queries(w)
@@ -55,7 +52,7 @@ func (a *API) queryCreate(c *call) (any, error) {
 		return nil, err
 	}
 	_, err = a.write(c, state.CatalogCommand(catalog.Command{Op: catalog.OpCreateQuery, Query: q}))
-	return queryCreateResponse{q.ID}, err
+	return struct{ ID string }{q.ID}, err
 }
 
 func (a *API) queryUpdate(c *call) (any, error) {
@@ -186,12 +183,8 @@ func (a *API) queryExecute(c *call, name string) (any, error) {
 		c.w.Header().Set(HeaderIncomplete, "true")
 		c.warn("a failover datacenter did not respond, so the result may be incomplete")
 	}
-	out := QueryExecution{Service: q.Service.Service, Nodes: mapSlice(result.Instances, toServiceEntry),
-		DNS: q.DNS, Datacenter: result.Datacenter, Failovers: result.Failovers}
-	if out.Datacenter == "" {
-		out.Datacenter = a.cfg.Datacenter
-	}
-	return out, nil
+	return QueryExecution{Service: q.Service.Service, Nodes: mapSlice(result.Instances, toServiceEntry),
+		DNS: q.DNS, Datacenter: cmp.Or(result.Datacenter, a.cfg.Datacenter), Failovers: result.Failovers}, nil
 }
 
 // resolveQuery looks up a query by name or ID using the request's consistency mode, and
@@ -218,10 +211,7 @@ func (a *API) resolveQuery(c *call, name string) (*catalog.Query, *state.View, e
 // because its originating agent is not a node in this datacenter and the receiving
 // server must not be mistaken for that agent.
 func (a *API) addOriginHeaders(r *http.Request) *http.Request {
-	if fromOtherDatacenter(r) {
-		return r
-	}
-	if r.Header.Get(header.Agent) != "" {
+	if fromOtherDatacenter(r) || r.Header.Get(header.Agent) != "" {
 		return r
 	}
 	r = r.Clone(r.Context())

@@ -24,15 +24,11 @@ type rateLimiter struct {
 	rates       Rates
 }
 
-func newRateLimiter(r Rates) *rateLimiter {
-	return &rateLimiter{read: newBucket(r.Read), write: newBucket(r.Write), rates: r}
-}
-
 // SetRates replaces Config.Rates while the API is serving. Changed limits start with a
 // full burst and zeroed counters. Setting the same limits again has no effect.
 func (a *API) SetRates(r Rates) {
 	if current := a.limiter.Load(); current == nil || current.rates != r {
-		a.limiter.Store(newRateLimiter(r))
+		a.limiter.Store(&rateLimiter{read: newBucket(r.Read), write: newBucket(r.Write), rates: r})
 	}
 }
 
@@ -43,7 +39,7 @@ var errRateLimited = &Error{http.StatusTooManyRequests, "rate limit exceeded, tr
 // admit returns an error if a request is over the limit.
 func (l *rateLimiter) admit(method string, now func() time.Time) error {
 	b := l.write
-	if method == http.MethodGet || method == http.MethodHead {
+	if isRead(method) {
 		b = l.read
 	}
 	if b == nil || b.take(now()) || l.rates.Count {

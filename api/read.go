@@ -54,8 +54,8 @@ func (a *API) read(c *call, eval readFunc) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if d, ok := value.(indexedResult); ok {
-		index = d.responseIndex()
+	if changes, ok := value.(changesResponse); ok {
+		index = changes.index
 	}
 	a.setReadHeaders(c, index)
 	return value, nil
@@ -78,11 +78,6 @@ func isEmpty(v reflect.Value) bool {
 	}
 	return v.IsZero()
 }
-
-// indexedResult is implemented by results that supply the index for the client's next
-// request. That index is at least the index of the last change to the data that was
-// read.
-type indexedResult interface{ responseIndex() uint64 }
 
 // viewForRead waits until this server may serve the read (see state.AdmitRead) and
 // returns the state to read. It sets c.mode to the mode in which the read is served.
@@ -200,11 +195,7 @@ func (a *API) await(c *call, poll func() (changed <-chan struct{}, done bool)) e
 
 // waitTime returns how long a blocking query may wait, including jitter.
 func (a *API) waitTime(c *call) time.Duration {
-	wait := c.params.duration("wait")
-	if wait == 0 {
-		wait = defaultWait
-	}
-	wait = min(wait, maxWait)
+	wait := min(cmp.Or(c.params.duration("wait"), defaultWait), maxWait)
 	if maxJitter := wait / jitterDivisor; maxJitter > 0 {
 		wait += a.cfg.Jitter(maxJitter)
 	}
@@ -217,7 +208,7 @@ func (a *API) setReadHeaders(c *call, index uint64) {
 	knownLeader, age := a.cfg.Store.Contact()
 	h := c.w.Header()
 	values := []string{ // one allocation for all headers
-		strconv.FormatUint(max(index, 1), 10), strconv.FormatBool(knownLeader), strconv.FormatInt(age.Milliseconds(), 10), modeName(c.mode),
+		strconv.FormatUint(max(index, 1), 10), strconv.FormatBool(knownLeader), strconv.FormatInt(age.Milliseconds(), 10), modeNames[c.mode],
 	}
 	h["X-Consul-Index"], h["X-Consul-Knownleader"] = values[0:1:1], values[1:2:2]
 	h["X-Consul-Lastcontact"], h["X-Consul-Effective-Consistency"] = values[2:3:3], values[3:4:4]
@@ -226,16 +217,8 @@ func (a *API) setReadHeaders(c *call, index uint64) {
 	}
 }
 
-// modeName returns the query parameter that selects m.
-func modeName(m state.ReadMode) string {
-	switch m {
-	case state.Stale:
-		return "stale"
-	case state.Consistent:
-		return "consistent"
-	}
-	return "leader"
-}
+// modeNames holds the query parameter that selects each mode.
+var modeNames = [...]string{state.Default: "leader", state.Stale: "stale", state.Consistent: "consistent"}
 
 // submit appends a command to the log on behalf of the caller, whose accessor ID history
 // records as the writer.

@@ -92,9 +92,9 @@ func orEmpty(list []string) []string {
 	return list
 }
 
-func orEmptyMap(m map[string]string) map[string]string {
+func orEmptyMap[V any](m map[string]V) map[string]V {
 	if m == nil {
-		return map[string]string{}
+		return map[string]V{}
 	}
 	return m
 }

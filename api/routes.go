@@ -19,12 +19,6 @@ type Method struct {
 // or "duration".
 type Parameter struct{ Name, Form string }
 
-// paramTypeNames holds a short name for each parameter type. See paramTypeHints for
-// longer descriptions.
-var paramTypeNames = map[paramType]string{
-	text: "text", flag: "flag", boolean: "boolean", number: "number", duration: "duration", pair: "key:value", defaultOnly: "default",
-}
-
 // Routes returns all routes, with related routes next to each other.
 func (a *API) Routes() []Route {
 	return mapSlice(a.router.all, func(r *route) Route {
@@ -41,7 +35,7 @@ func CommonParameters() []Parameter { return describeParams(commonParams) }
 // describeParams returns a Parameter for each of the space-separated names.
 func describeParams(names string) []Parameter {
 	return mapSlice(strings.Fields(names), func(name string) Parameter {
-		return Parameter{name, paramTypeNames[knownParams[name]]}
+		return Parameter{name, paramTypes[knownParams[name]].name}
 	})
 }
 

@@ -165,18 +165,8 @@ func (a *API) sessionCreate(c *call) (any, error) {
 	if err := c.caller.Require(acl.Session.Write(session.Node)); err != nil {
 		return nil, err
 	}
-	cmd := kv.Command{Op: kv.OpSessionCreate, Create: session}
-	if err := cmd.Validate(); err != nil {
-		return nil, invalid(err)
-	}
-	res, err := a.submit(c, state.KVCommand(cmd))
-	if err != nil {
-		return nil, err
-	}
-	if res.Err != "" { // 500 means "try again": the node or the check may soon be registered
-		return nil, errors.New(res.Err)
-	}
-	return struct{ ID string }{session.ID}, nil
+	_, err = a.writeKV(c, kv.Command{Op: kv.OpSessionCreate, Create: session})
+	return struct{ ID string }{session.ID}, err
 }
 
 // newSession builds the session that req describes.

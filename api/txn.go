@@ -136,17 +136,14 @@ func (c *call) txnOutcomeResponse(out state.Outcome) any {
 		res := txnResult{KV: r.Entry}
 		switch {
 		case r.Node != nil:
-			n := toAPINode(r.Node)
-			res.Node = &n
+			res.Node = new(toAPINode(r.Node))
 		case r.Service != nil:
-			s := toAPIService(r.Service)
-			res.Service = &s
+			res.Service = new(toAPIService(r.Service))
 		case r.Check != nil:
-			ch := toAPICheck(r.Check)
-			if ch.ServiceID == "" {
-				ch.ServiceTags = nil // as in Consul
+			res.Check = new(toAPICheck(r.Check))
+			if r.Check.ServiceID == "" {
+				res.Check.ServiceTags = nil // as in Consul
 			}
-			res.Check = &ch
 		}
 		return res
 	})}

@@ -204,12 +204,10 @@ func (e *fieldError) Error() string { return e.path + ": " + e.reason }
 
 // wrapFieldError prepends a field name to err's path.
 func wrapFieldError(name string, err error) error {
-	var inner *fieldError
-	var typeErr *json.UnmarshalTypeError
-	switch {
-	case errors.As(err, &inner):
+	if inner, ok := errors.AsType[*fieldError](err); ok {
 		return &fieldError{name + "." + inner.path, inner.reason}
-	case errors.As(err, &typeErr):
+	}
+	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		if typeErr.Field != "" {
 			name += "." + typeErr.Field
 		}
