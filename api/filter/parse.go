@@ -14,12 +14,12 @@ func Parse(text string) (*Expression, error) {
 		return nil, &Error{MaxLength + 1, fmt.Sprintf("filter is too long: the limit is %d bytes, got %d", MaxLength, len(text))}
 	}
 	p := &parser{text: text}
-	root, err := p.parseOr(0)
-	if err != nil {
-		return nil, err
-	}
+	root := p.parseOr(0)
 	if p.skipSpace(); p.offset < len(text) {
-		return nil, p.expected(`"and", "or" or end of input`)
+		p.expected(`"and", "or" or end of input`)
+	}
+	if p.err != nil {
+		return nil, p.err
 	}
 	return &Expression{root}, nil
 }
@@ -31,16 +31,26 @@ type parser struct {
 	offset          int
 	quantifierDepth int
 	patterns        pattern.Budget // shared by all regular expressions
+	err             error          // the first error; once it is set, results are meaningless
 }
 
 // operatorWords are the keywords that can start an operator.
 var operatorWords = []string{"in", "not", "is", "contains", "matches"}
 
-// expected returns a syntax error that names what was expected at the current position
-// and what was found instead.
-func (p *parser) expected(what string) error {
+// fail records an error at a 1-based position, unless there is an earlier one. It skips the
+// rest of the text, so that every rule returns promptly.
+func (p *parser) fail(pos int, reason string) {
+	if p.err == nil {
+		p.err = &Error{pos, reason}
+	}
+	p.offset = len(p.text)
+}
+
+// expected fails with an error that names what was expected at the current position and
+// what was found instead.
+func (p *parser) expected(what string) {
 	p.skipSpace()
-	return &Error{p.offset + 1, "expected " + what + ", found " + p.describeNext()}
+	p.fail(p.offset+1, "expected "+what+", found "+p.describeNext())
 }
 
 // describeNext describes the token at the current position for an error message.
@@ -90,57 +100,45 @@ func (p *parser) acceptKeyword(w string) bool {
 	return true
 }
 
-func (p *parser) parseOr(depth int) (node, error)  { return p.parseJunction("or", p.parseAnd, depth) }
-func (p *parser) parseAnd(depth int) (node, error) { return p.parseJunction("and", p.parseNot, depth) }
+func (p *parser) parseOr(depth int) node  { return p.parseJunction("or", p.parseAnd, depth) }
+func (p *parser) parseAnd(depth int) node { return p.parseJunction("and", p.parseNot, depth) }
 
 // parseJunction parses one or more operands that are separated by keyword.
-func (p *parser) parseJunction(keyword string, parseOperand func(depth int) (node, error), depth int) (node, error) {
-	var operands []node
-	for len(operands) == 0 || p.acceptKeyword(keyword) {
-		n, err := parseOperand(depth)
-		if err != nil {
-			return nil, err
-		}
-		operands = append(operands, n)
+func (p *parser) parseJunction(keyword string, parseOperand func(depth int) node, depth int) node {
+	operands := []node{parseOperand(depth)}
+	for p.acceptKeyword(keyword) {
+		operands = append(operands, parseOperand(depth))
 	}
 	if len(operands) == 1 {
-		return operands[0], nil
+		return operands[0]
 	}
-	return junction{keyword, operands}, nil
+	return junction{keyword, operands}
 }
 
-func (p *parser) parseNot(depth int) (node, error) {
-	if depth > MaxDepth {
-		return nil, &Error{p.offset + 1, fmt.Sprintf("negations, parentheses and braces nest deeper than %d", MaxDepth)}
-	}
+func (p *parser) parseNot(depth int) node {
 	switch {
+	case depth > MaxDepth:
+		p.fail(p.offset+1, fmt.Sprintf("negations, parentheses and braces nest deeper than %d", MaxDepth))
+		return nil
 	case p.acceptKeyword("not"):
-		n, err := p.parseNot(depth + 1)
-		return negation{n}, err
+		return negation{p.parseNot(depth + 1)}
 	case p.acceptSymbol("("):
-		n, err := p.parseOr(depth + 1)
-		if err != nil {
-			return nil, err
-		}
+		n := p.parseOr(depth + 1)
 		if !p.acceptSymbol(")") {
-			return nil, p.expected(`"and", "or" or ")"`)
+			p.expected(`"and", "or" or ")"`)
 		}
-		return n, nil
+		return n
 	}
-	if q, err := p.parseQuantifier(depth); q != nil || err != nil {
-		return q, err
+	if q := p.parseQuantifier(depth); q != nil {
+		return q
 	}
 	return p.parseMatch()
 }
 
 // parseMatch parses a comparison. The operator determines whether the first operand is
 // the selector or the value.
-func (p *parser) parseMatch() (node, error) {
-	first, err := p.parseOperand("a selector or a value")
-	if err != nil {
-		return nil, err
-	}
-	m := &match{}
+func (p *parser) parseMatch() node {
+	first, m := p.parseOperand("a selector or a value"), &match{}
 	switch {
 	case p.acceptSymbol("=="):
 	case p.acceptSymbol("!="):
@@ -148,54 +146,48 @@ func (p *parser) parseMatch() (node, error) {
 	case p.acceptKeyword("is"):
 		m.op, m.negated = opIsEmpty, p.acceptKeyword("not")
 		if !p.acceptKeyword("empty") {
-			return nil, p.expected("empty")
+			p.expected("empty")
 		}
-		return m, m.setSelector(first)
+		m.path = p.asSelector(first)
+		return m
 	default:
 		m.negated = p.acceptKeyword("not")
 		if p.acceptKeyword("in") {
 			m.op, m.value, m.valuePos = opContains, first.text, first.pos
-			second, err := p.parseOperand("a selector")
-			if err != nil {
-				return nil, err
-			}
-			return m, m.setSelector(second)
+			m.path = p.asSelector(p.parseOperand("a selector"))
+			return m
 		}
-		if m.op, err = p.parseWordOperator(m.negated); err != nil {
-			return nil, err
-		}
+		m.op = p.parseWordOperator(m.negated)
 	}
-	second, err := p.parseOperand("a value")
-	m.value, m.valuePos = second.text, second.pos
-	if err != nil {
-		return nil, err
-	}
+	second := p.parseOperand("a value")
+	m.path, m.value, m.valuePos = p.asSelector(first), second.text, second.pos
 	if m.op == opMatches {
 		m.pattern, m.patternErr = p.patterns.Compile(m.value)
 	}
-	return m, m.setSelector(first)
+	return m
 }
 
 // parseWordOperator parses "contains" or "matches". negated reports whether "not"
 // preceded it.
-func (p *parser) parseWordOperator(negated bool) (op, error) {
+func (p *parser) parseWordOperator(negated bool) op {
 	switch {
-	case p.acceptKeyword("contains"):
-		return opContains, nil
 	case p.acceptKeyword("matches"):
-		return opMatches, nil
+		return opMatches
+	case p.acceptKeyword("contains"):
 	case negated:
-		return 0, p.expected("in, contains or matches")
+		p.expected("in, contains or matches")
+	default:
+		p.expected("an operator (==, !=, in, not in, contains, not contains, matches, not matches, is empty, is not empty)")
 	}
-	return 0, p.expected("an operator (==, !=, in, not in, contains, not contains, matches, not matches, is empty, is not empty)")
+	return opContains
 }
 
-// setSelector sets the selector of m to o. It returns an error if o is not a selector.
-func (m *match) setSelector(o operand) error {
-	if m.path = o.path; o.path == nil {
-		return &Error{o.pos, "expected a selector such as Meta.key, found " + strconv.Quote(o.text)}
+// asSelector returns the path of o, and fails if o is not a selector.
+func (p *parser) asSelector(o operand) []segment {
+	if o.path == nil {
+		p.fail(o.pos, "expected a selector such as Meta.key, found "+strconv.Quote(o.text))
 	}
-	return nil
+	return o.path
 }
 
 // operand is the text on one side of an operator.
@@ -205,24 +197,23 @@ type operand struct {
 	pos  int
 }
 
-func (p *parser) parseOperand(what string) (operand, error) {
+func (p *parser) parseOperand(what string) operand {
 	p.skipSpace()
 	o := operand{pos: p.offset + 1}
-	var err error
 	switch c := p.peek(); {
 	case isLetter(c):
-		o.path, err = p.parseSelector()
+		o.path = p.parseSelector()
 		o.text = p.text[o.pos-1 : p.offset]
 	case isDigit(c), c == '-':
-		o.text, err = p.parseNumber()
+		o.text = p.parseNumber()
 	case c == '"', c == '`':
-		if o.text, err = p.parseString(); strings.HasPrefix(o.text, "/") {
+		if o.text = p.parseString(); strings.HasPrefix(o.text, "/") {
 			o.path = parsePointer(o.text, o.pos)
 		}
 	default:
-		err = p.expected(what)
+		p.expected(what)
 	}
-	return o, err
+	return o
 }
 
 // peek returns the next byte, or 0 at the end.
@@ -243,49 +234,46 @@ func (p *parser) scanWhile(accept func(byte) bool) string {
 }
 
 // parseSelector parses a selector that starts with a letter.
-func (p *parser) parseSelector() ([]segment, error) {
+func (p *parser) parseSelector() []segment {
 	path := []segment{{pos: p.offset + 1}}
 	path[0].name = p.scanWhile(isWordChar)
 	for {
 		// The position is 1-based and skips the "." or "[" that precedes the segment.
 		s := segment{pos: p.offset + 2}
-		var err error
 		switch p.peek() {
 		case '.':
 			p.offset++
 			if isLetter(p.peek()) {
 				s.name = p.scanWhile(isWordChar)
 			} else if s.name = p.scanWhile(isDigit); s.name == "" {
-				err = p.expected("a name")
+				p.expected("a name")
 			}
 		case '[':
-			s.name, err = p.parseIndex()
+			s.name = p.parseIndex()
 		default:
-			return path, nil
-		}
-		if err != nil {
-			return nil, err
+			return path
 		}
 		path = append(path, s)
 	}
 }
 
 // parseIndex parses ["key"].
-func (p *parser) parseIndex() (string, error) {
+func (p *parser) parseIndex() string {
 	p.offset++
 	p.skipSpace()
 	if c := p.peek(); c != '"' && c != '`' {
-		return "", p.expected("a quoted key")
+		p.expected("a quoted key")
+		return ""
 	}
-	key, err := p.parseString()
-	if err == nil && !p.acceptSymbol("]") {
-		err = p.expected("]")
+	key := p.parseString()
+	if !p.acceptSymbol("]") {
+		p.expected("]")
 	}
-	return key, err
+	return key
 }
 
 // parseString parses a quoted string.
-func (p *parser) parseString() (string, error) {
+func (p *parser) parseString() string {
 	start, quote := p.offset, p.text[p.offset]
 	for p.offset++; p.offset < len(p.text) && p.text[p.offset] != quote; p.offset++ {
 		if quote == '"' && p.text[p.offset] == '\\' {
@@ -293,23 +281,23 @@ func (p *parser) parseString() (string, error) {
 		}
 	}
 	if p.offset >= len(p.text) {
-		p.offset = len(p.text) // the last byte may have been a backslash
-		return "", &Error{start + 1, "expected a string, but its closing " + string(quote) + " is missing"}
+		p.fail(start+1, "expected a string, but its closing "+string(quote)+" is missing")
+		return ""
 	}
 	p.offset++
 	literal := p.text[start:p.offset]
 	if quote == '`' {
-		return literal[1 : len(literal)-1], nil
+		return literal[1 : len(literal)-1]
 	}
 	s, err := strconv.Unquote(literal)
 	if err != nil {
-		return "", &Error{start + 1, "invalid string: it contains a line break or an escape sequence that is not valid in Go"}
+		p.fail(start+1, "invalid string: it contains a line break or an escape sequence that is not valid in Go")
 	}
-	return s, nil
+	return s
 }
 
 // parseNumber parses a number and returns its text.
-func (p *parser) parseNumber() (string, error) {
+func (p *parser) parseNumber() string {
 	start := p.offset
 	if p.peek() == '-' {
 		p.offset++
@@ -322,9 +310,9 @@ func (p *parser) parseNumber() (string, error) {
 	}
 	if c := p.peek(); !ok || c != 0 && c != ')' && c != '}' && !isSpace(c) {
 		p.offset = start
-		return "", p.expected("a number (quote any other value that starts with a digit)")
+		p.expected("a number (quote any other value that starts with a digit)")
 	}
-	return p.text[start:p.offset], nil
+	return p.text[start:p.offset]
 }
 
 var unescapePointer = strings.NewReplacer("~1", "/", "~0", "~")

@@ -34,58 +34,48 @@ func (q *quantifier) format(b *strings.Builder) {
 
 // parseQuantifier parses a quantifier. It returns nil if none starts here, since "any"
 // and "all" are also valid selectors and values.
-func (p *parser) parseQuantifier(depth int) (*quantifier, error) {
+func (p *parser) parseQuantifier(depth int) *quantifier {
 	start := p.offset
 	q := &quantifier{collection: &match{op: opQuantify, negated: p.acceptKeyword("all")}}
 	if !q.collection.negated && !p.acceptKeyword("any") {
-		return nil, nil
+		return nil
 	}
 	p.skipSpace()
 	if c := p.peek(); !isLetter(c) && c != '"' || slices.ContainsFunc(operatorWords, p.acceptKeyword) {
 		p.offset = start
-		return nil, nil
+		return nil
 	}
 	if p.quantifierDepth++; p.quantifierDepth > MaxQuantifiers {
-		return nil, &Error{p.offset + 1, fmt.Sprintf("any and all nest deeper than %d", MaxQuantifiers)}
+		p.fail(p.offset+1, fmt.Sprintf("any and all nest deeper than %d", MaxQuantifiers))
 	}
-	defer func() { p.quantifierDepth-- }()
-	selector, err := p.parseOperand("a selector")
-	if err == nil {
-		err = q.collection.setSelector(selector)
+	q.collection.path = p.asSelector(p.parseOperand("a selector"))
+	if !p.acceptKeyword("as") {
+		p.expected("as")
 	}
-	if err == nil && !p.acceptKeyword("as") {
-		err = p.expected("as")
+	q.names = []string{p.parseVariable()}
+	if p.acceptSymbol(",") {
+		q.names = append(q.names, p.parseVariable())
 	}
-	if err == nil {
-		q.names, err = p.parseVariables()
+	if !p.acceptSymbol("{") {
+		p.expected("{")
 	}
-	if err == nil && !p.acceptSymbol("{") {
-		err = p.expected("{")
+	q.body = p.parseOr(depth + 1)
+	if !p.acceptSymbol("}") {
+		p.expected(`"and", "or" or "}"`)
 	}
-	if err == nil {
-		q.body, err = p.parseOr(depth + 1)
-	}
-	if err == nil && !p.acceptSymbol("}") {
-		err = p.expected(`"and", "or" or "}"`)
-	}
-	return q, err
+	p.quantifierDepth--
+	return q
 }
 
-// parseVariables parses a quantifier's variables: one name, or two separated by a
-// comma.
-func (p *parser) parseVariables() ([]string, error) {
-	var names []string
-	for {
-		p.skipSpace()
-		name := p.scanWhile(isWordChar)
-		if name != "_" && !isWord(name) {
-			p.offset -= len(name)
-			return nil, p.expected("a name")
-		}
-		if names = append(names, name); len(names) == 2 || !p.acceptSymbol(",") {
-			return names, nil
-		}
+// parseVariable parses the name of a quantifier's variable.
+func (p *parser) parseVariable() string {
+	p.skipSpace()
+	name := p.scanWhile(isWordChar)
+	if name != "_" && !isWord(name) {
+		p.offset -= len(name)
+		p.expected("a name")
 	}
+	return name
 }
 
 // scope holds the current element of a quantifier during evaluation. The outermost
