@@ -153,8 +153,6 @@ func (a *API) historyRevert(c *call) (any, error) {
 	switch res, err := a.submit(c, state.RevertUnlockedCommand(r)); {
 	case err != nil:
 		return nil, err
-	case res.Err != "":
-		return nil, Invalidf("%s", res.Err)
 	case !res.OK:
 		_, reason := planRevert(a.cfg.Store.View(), r)
 		return nil, cmp.Or(reason, revertConflict(""))

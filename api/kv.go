@@ -98,7 +98,7 @@ func (a *API) writeKV(c *call, cmd kv.Command) (bool, error) {
 		return false, invalid(err)
 	}
 	res, err := a.submit(c, state.KVCommand(cmd))
-	if err == nil && res.Err != "" {
+	if res.Err != "" {
 		err = errors.New(res.Err)
 	}
 	return res.OK, err

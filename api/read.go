@@ -221,22 +221,20 @@ func (a *API) setReadHeaders(c *call, index uint64) {
 var modeNames = [...]string{state.Default: "leader", state.Stale: "stale", state.Consistent: "consistent"}
 
 // submit appends a command to the log on behalf of the caller, whose accessor ID history
-// records as the writer.
+// records as the writer. If the state machine rejects the command, submit returns an
+// Invalidf error along with the result.
 func (a *API) submit(c *call, cmd []byte) (state.Result, error) {
-	return a.cfg.Store.Write(access.WithWriter(c.r.Context(), c.caller), cmd)
+	res, err := a.cfg.Store.Write(access.WithWriter(c.r.Context(), c.caller), cmd)
+	if err == nil && res.Err != "" {
+		err = Invalidf("%s", res.Err)
+	}
+	return res, err
 }
 
-// write appends a command to the log and reports whether its condition held. If the
-// state machine rejects the command, write returns an Invalidf error.
+// write is like submit, but reports only whether the command's condition held.
 func (a *API) write(c *call, cmd []byte) (bool, error) {
 	res, err := a.submit(c, cmd)
-	if err != nil {
-		return false, err
-	}
-	if res.Err != "" {
-		return false, Invalidf("%s", res.Err)
-	}
-	return res.OK, nil
+	return res.OK, err
 }
 
 // A watch notifies a blocking query, at most once, that data it read from the Store has

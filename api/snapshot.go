@@ -231,8 +231,6 @@ func (a *API) restore(c *call, u *upload) error {
 		switch res, err := a.submit(c, u.commit(u.id, sum)); {
 		case err != nil:
 			return err
-		case res.Err != "":
-			return Invalidf("%s", res.Err)
 		case res.OK:
 			u.notes = append(u.notes, restoreNotes(res, u.level, before)...)
 			return nil

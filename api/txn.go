@@ -115,9 +115,6 @@ func (a *API) txnWrite(c *call, ops []state.Operation) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if res.Err != "" {
-		return nil, Invalidf("%s", res.Err)
-	}
 	out, err := state.DecodeOutcome(res.Data)
 	if err != nil {
 		return nil, err
