@@ -51,14 +51,14 @@
 //
 // # Source files
 //
-//	routing                          router.go matches paths, routes.go describes them
+//	routing                          router.go
 //	query parameters and ?filter     params.go, filterfields.go
 //	request bodies                   decode.go; registration.go for services and checks
 //	JSON types shared with clients   types.go aliases the types in internal/apitypes
 //	responses                        responses.go, encode.go, compress.go
 //	errors and status codes          errors.go
 //	reads and blocking queries       read.go
-//	?cached                          cachedread.go serves requests, cache.go fetches responses
+//	?cached                          cachedread.go
 //	keys, sessions, transactions     kv.go, session.go, txn.go
 //	nodes, services, health          catalog.go, health.go, query.go, coordinate.go
 //	WAN address translation          translate.go
