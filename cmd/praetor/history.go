@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -34,7 +35,7 @@ flapping check cannot hide a key change.`,
 		options := historyFlags(fs)
 		return func(ctx context.Context, c *invocation) error {
 			o, err := options()
-			if err := errors.Join(err, rejectEmptyFlags(fs, "node")); err != nil {
+			if err := cmp.Or(err, rejectEmptyFlags(fs, "node")); err != nil {
 				return err
 			}
 			switch {
