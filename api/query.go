@@ -26,7 +26,7 @@ const queryPath = "/v1/query/"
 func (a *API) queryRoutes() []route {
 	return []route{
 		{path: "/v1/query", audience: anyone, methods: []method{{"GET", "", perQueryRead, a.queryList}, {"POST", "", newQueryWrite, a.queryCreate}}},
-		{path: queryPath, audience: anyone, methods: []method{
+		{path: queryPath, audience: anyone, missing: noQueryID, methods: []method{
 			{"GET", "near limit", queryRead, a.queryGet}, {"PUT", "", existingQueryWrite, a.queryUpdate}, {"DELETE", "", existingQueryWrite, a.queryDelete},
 		}},
 	}
@@ -77,25 +77,15 @@ func (a *API) queryDelete(c *call) (any, error) {
 	return nil, queryWriteError(a.write(c, state.CatalogCommand(catalog.Command{Op: catalog.OpDeleteQuery, QueryID: c.pathArg})))
 }
 
-// checkQueryID rejects a missing or oversized query ID in the path.
-func checkQueryID(c *call) error {
-	if c.pathArg == "" {
-		return Invalidf("Missing query ID: the path is /v1/query/ID")
-	}
-	if len(c.pathArg) > catalog.MaxName {
+// checkQueryIDForWrite rejects an oversized query ID in the path and, with ACLs enabled,
+// that of a nonexistent query. No permission was checked for such a query, so the request
+// must not reach the Raft log.
+func (a *API) checkQueryIDForWrite(c *call) error {
+	q, _ := a.cfg.Store.View().Catalog.Query(c.pathArg, nil)
+	if len(c.pathArg) > catalog.MaxName || q == nil && c.caller != nil {
 		return errNoQuery
 	}
 	return nil
-}
-
-// checkQueryIDForWrite is like checkQueryID, but with ACLs enabled it also rejects a
-// nonexistent query. No permission was checked for such a query, so the request must
-// not reach the Raft log.
-func (a *API) checkQueryIDForWrite(c *call) error {
-	if q, _ := a.cfg.Store.View().Catalog.Query(c.pathArg, nil); q == nil && c.caller != nil {
-		return cmp.Or(checkQueryID(c), errNoQuery)
-	}
-	return checkQueryID(c)
 }
 
 var errNoQuery = NotFoundf("%v", catalog.ErrNoQuery)
@@ -118,8 +108,8 @@ func (a *API) queryGet(c *call) (any, error) {
 	if name, ok := strings.CutSuffix(c.pathArg, "/explain"); ok {
 		return a.queryExplain(c, name)
 	}
-	if err := checkQueryID(c); err != nil {
-		return nil, err
+	if len(c.pathArg) > catalog.MaxName {
+		return nil, errNoQuery
 	}
 	value, err := a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		q, index := v.Catalog.Query(c.pathArg, w)

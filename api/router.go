@@ -47,6 +47,7 @@ const (
 	noNode         = "Missing node name: the path is *NODE"
 	noNodeName     = "Missing node name: the path is *NAME"
 	noServiceName  = "Missing service name: the path is *NAME"
+	noQueryID      = "Missing query ID: the path is *ID"
 	noServiceID    = "Missing service ID: the path is *ID"
 	noNodeAtEnd    = "Missing node name: add it to the end of the path"
 	noServiceAtEnd = "Missing service name: add it to the end of the path"

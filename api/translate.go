@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"strings"
 
-	"praetor/catalog"
 	"praetor/internal/address"
 	"praetor/internal/header"
 )
@@ -48,10 +47,9 @@ func (c *call) translateResult(value any, datacenter string) any {
 			v.Services[id] = s
 		}
 	case NodeServiceList:
-		if v.Node == nil {
-			break
+		if v.Node != nil {
+			translateNode(v.Node)
 		}
-		translateNode(v.Node)
 		for i := range v.Services {
 			translateService(&v.Services[i])
 		}
@@ -61,12 +59,11 @@ func (c *call) translateResult(value any, datacenter string) any {
 		}
 	case entryList:
 		for i := range v {
-			n, s := Node(*v[i].Node), *v[i].Service
-			translateNode(&n)
-			translated := Service{Address: s.Address, Port: s.Port, TaggedAddresses: s.TaggedAddresses}
-			translateService(&translated)
-			s.Address, s.Port = translated.Address, translated.Port
-			v[i].Node, v[i].Service = (*catalog.Node)(&n), &s
+			n, s := *v[i].Node, *v[i].Service // the originals belong to the store
+			translateNode((*Node)(&n))
+			wan := address.OfService(s.Address, s.Port, s.TaggedAddresses, true).Main
+			s.Address, s.Port = wan.Address, wan.Port
+			v[i].Node, v[i].Service = &n, &s
 		}
 	case QueryExecution:
 		for i := range v.Nodes {

@@ -1,6 +1,7 @@
 package apitypes
 
 import (
+	"bytes"
 	"encoding/json"
 	"reflect"
 	"strconv"
@@ -16,12 +17,9 @@ func decodeValue(b []byte, v reflect.Value) error {
 		return u.UnmarshalJSON(b)
 	}
 	if b[0] == '[' && (kind == reflect.Struct || kind == reflect.Map) {
-		if n, _ := Count(b, 1); n == 1 {
-			for _, object := range Elements(b) {
-				if object[0] == '{' {
-					b = object
-				}
-			}
+		inner := bytes.Trim(b[1:len(b)-1], space)
+		if n, _ := Count(b, 1); n == 1 && inner[0] == '{' {
+			b = inner
 		}
 	}
 	switch {
