@@ -160,16 +160,12 @@ func (a *API) putACLRow(c *call, op acl.Op, r acl.Row) (any, error) {
 		return nil, err
 	}
 	if p, ok := r.(*acl.Policy); ok {
-		for _, warning := range acl.WildcardWarnings(p.Rules) {
-			c.warn(warning)
-		}
+		c.warn(acl.WildcardWarnings(p.Rules)...)
 	}
 	// The warnings are computed from this server's state, which must first include the
 	// write.
 	if a.cfg.Access.CatchUp(c.r.Context()) == nil {
-		for _, warning := range a.cfg.Store.View().ACL.ShadowWarningsFor(acl.RefOf(stored), a.cfg.Datacenter) {
-			c.warn(warning)
-		}
+		c.warn(a.cfg.Store.View().ACL.ShadowWarningsFor(acl.RefOf(stored), a.cfg.Datacenter)...)
 	}
 	return stored, nil
 }

@@ -36,9 +36,7 @@ func (a *API) policyPut(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, warning := range slices.Compact(slices.Sorted(slices.Values(rules.Ignored))) {
-		c.warn(warning)
-	}
+	c.warn(slices.Compact(slices.Sorted(slices.Values(rules.Ignored)))...)
 	return a.putWithID(c, p, &p.ID)
 }
 

@@ -107,9 +107,7 @@ func (a *API) agentReload(c *call) (any, error) {
 		return nil, a.cfg.Agent.Reload(c.r.Context())
 	}
 	warnings, err := r.ReloadAndReport(c.r.Context())
-	for _, w := range warnings {
-		c.warn(w)
-	}
+	c.warn(warnings...)
 	return nil, err
 }
 

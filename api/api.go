@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -185,12 +186,12 @@ func (a *API) serve(c *call, route *route) (status int) {
 	}
 	m, ok := route.method(c.r.Method)
 	if !ok {
-		return writeError(c.w, c.r, &methodError{c.r.Method, route.allow()})
+		c.w.Header().Set("Allow", route.allow())
+		return writeError(c.w, c.r, &Error{http.StatusMethodNotAllowed, "method " + c.r.Method + " not allowed"})
 	}
 	c.isDelete = m.name == http.MethodDelete || m.name == http.MethodPut && route.putDeletes
 	value, err := a.callHandler(c, route, m, useCache)
-	var remote otherDatacenterError
-	if errors.As(err, &remote) {
+	if remote, ok := errors.AsType[otherDatacenterError](err); ok {
 		if err = a.forwardToDatacenter(c, string(remote)); err == nil {
 			return 0
 		}
@@ -310,10 +311,8 @@ func (a *API) addMaxStale(r *http.Request) *http.Request {
 		return r
 	}
 	q := r.URL.Query()
-	for _, mode := range []string{"stale", "max_stale", "consistent", "leader"} {
-		if q.Has(mode) {
-			return r
-		}
+	if slices.ContainsFunc([]string{"stale", "max_stale", "consistent", "leader"}, q.Has) {
+		return r
 	}
 	q.Set("max_stale", a.cfg.DiscoveryMaxStale.String())
 	r = r.Clone(r.Context())

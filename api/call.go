@@ -70,12 +70,14 @@ type (
 // maxWarnings limits the number of Warning headers in a response.
 const maxWarnings = 4
 
-// warn adds a warning to the response without failing the request. It uses a header
+// warn adds warnings to the response without failing the request. It uses a header
 // because the body must match Consul's.
-func (c *call) warn(text string) {
-	warning := warningHeader(text)
-	if existing := c.w.Header().Values("Warning"); len(existing) < maxWarnings && !slices.Contains(existing, warning) {
-		c.w.Header().Add("Warning", warning)
+func (c *call) warn(texts ...string) {
+	for _, text := range texts {
+		warning := warningHeader(text)
+		if existing := c.w.Header().Values("Warning"); len(existing) < maxWarnings && !slices.Contains(existing, warning) {
+			c.w.Header().Add("Warning", warning)
+		}
 	}
 }
 
@@ -174,11 +176,6 @@ func (c *call) sendStream(run stream) int {
 // still arriving. It returns the status code.
 func writeError(w http.ResponseWriter, r *http.Request, err error) int {
 	status := statusOf(err)
-	var m *methodError
-	if errors.As(err, &m) {
-		status = http.StatusMethodNotAllowed
-		w.Header().Set("Allow", m.allow)
-	}
 	msg := err.Error()
 	// If anything else has canceled the request, nobody receives the response.
 	if errors.Is(err, context.Canceled) && r.Context().Err() != nil {

@@ -81,10 +81,7 @@ func appendList(b []byte, list reflect.Value, out *chunkWriter) ([]byte, error) 
 		if err != nil {
 			return b, err
 		}
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = out.flush(append(b, e...))
+		b = out.flush(append(appendComma(b, i), e...))
 	}
 	return append(b, ']'), nil
 }

@@ -70,11 +70,6 @@ var errTooManyWaiting = &Error{http.StatusTooManyRequests, "Too many blocking qu
 // Consul.
 var errNoPathToDatacenter = errors.New("No path to datacenter")
 
-// A methodError produces a 405 response with an Allow header.
-type methodError struct{ method, allow string }
-
-func (e *methodError) Error() string { return "method " + e.method + " not allowed" }
-
 // stoppingMessage is the response to requests that are still waiting when the agent
 // stops.
 const stoppingMessage = "The agent is stopping, try another agent"

@@ -82,7 +82,7 @@ func FuzzDefinitions(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var reg CatalogRegistration
 		if json.Unmarshal(b, &reg) == nil {
-			_, _ = toRegistration(&reg, "dc1", func(string) {})
+			_, _ = toRegistration(&reg, "dc1", func(...string) {})
 		}
 		for _, v := range []json.Unmarshaler{new(ServiceDefinition), new(CheckDefinition), new(CheckUpdate), new(CatalogDeregistration)} {
 			if json.Unmarshal(b, v) != nil {

@@ -180,16 +180,10 @@ type changesResponse struct {
 // the lists may be flushed in chunks.
 func (c changesResponse) appendJSON(b []byte, out *chunkWriter) ([]byte, error) {
 	b = fmt.Appendf(b, `{"Index":%d,"Since":%d,"Complete":%t`, c.index, c.since, c.Complete)
-	for _, l := range []struct {
-		name string
-		list any
-	}{{"Added", c.Added}, {"Updated", c.Updated}, {"Deleted", c.Deleted}} {
-		var err error
-		if b, err = appendList(fmt.Appendf(b, ",%q:", l.name), reflect.ValueOf(l.list), out); err != nil {
-			return b, err
-		}
-	}
-	return append(b, '}'), nil
+	b = appendKeys(append(b, `,"Added":`...), c.Added, out)
+	b = appendKeys(append(b, `,"Updated":`...), c.Updated, out)
+	b, err := appendList(append(b, `,"Deleted":`...), reflect.ValueOf(c.Deleted), out)
+	return append(b, '}'), err
 }
 
 // kvChanges returns the changes under a prefix since ?index. Like any blocking query,

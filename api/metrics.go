@@ -69,7 +69,7 @@ func (a *API) collectMetrics(c *call) Metrics {
 func (c *call) canReadGauge(g Gauge) bool {
 	service, node := g.Labels["service"], g.Labels["node"]
 	if service != "" {
-		return c.caller.May(acl.Service.Read(service)) && c.caller.May(acl.Request{Resource: acl.Node, Access: acl.Read, Tree: true})
+		return c.caller.May(acl.Service.Read(service)) && c.caller.May(acl.AllNodes)
 	}
 	return node == "" || c.canReadNode(node)
 }
@@ -185,11 +185,7 @@ func sortSeries[T any](list []T, identify func(*T) (name string, labels *map[str
 		all[i] = keyed{name, formatLabels(*labels), list[i]}
 	}
 	slices.SortStableFunc(all, func(a, b keyed) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.labels, b.labels)) })
-	sorted := make([]T, len(all))
-	for i, k := range all {
-		sorted[i] = k.series
-	}
-	return sorted
+	return mapSlice(all, func(k keyed) T { return k.series })
 }
 
 // formatPrometheus encodes m in the Prometheus text format, version 0.0.4. rename is

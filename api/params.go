@@ -258,28 +258,23 @@ func (t paramType) accepts(v string, strict bool) bool {
 // consistency returns the requested read mode. ?max_stale implies a stale read.
 // Specifying more than one mode is an error.
 func (q query) consistency() (state.ReadMode, error) {
-	mode, chosen := state.Default, ""
-	for _, m := range []struct {
-		name string
-		on   bool
-		mode state.ReadMode
-	}{
-		{"stale", q.flag("stale") || q.duration("max_stale") > 0, state.Stale},
-		{"consistent", q.flag("consistent"), state.Consistent},
-		{"leader", q.flag("leader"), state.Default},
-	} {
-		switch {
-		case !m.on:
-		case chosen != "":
-			return 0, Invalidf("Cannot specify ?%s with ?%s, conflicting semantics: choose one", chosen, m.name)
-		default:
-			mode, chosen = m.mode, m.name
-		}
+	stale, consistent, leader := q.flag("stale") || q.duration("max_stale") > 0, q.flag("consistent"), q.flag("leader")
+	const conflict = "Cannot specify ?%s with ?%s, conflicting semantics: choose one"
+	switch {
+	case stale && consistent:
+		return 0, Invalidf(conflict, "stale", "consistent")
+	case stale && leader:
+		return 0, Invalidf(conflict, "stale", "leader")
+	case consistent && leader:
+		return 0, Invalidf(conflict, "consistent", "leader")
+	case consistent && q.flag("cached"):
+		return 0, Invalidf(conflict, "cached", "consistent")
+	case stale:
+		return state.Stale, nil
+	case consistent:
+		return state.Consistent, nil
 	}
-	if chosen == "consistent" && q.flag("cached") {
-		return 0, Invalidf("Cannot specify ?cached with ?consistent, conflicting semantics: choose one")
-	}
-	return mode, nil
+	return state.Default, nil
 }
 
 // lookup returns the parameter's first value, and whether it was given.

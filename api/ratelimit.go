@@ -48,18 +48,15 @@ func (l *rateLimiter) admit(method string, now func() time.Time) error {
 	return errRateLimited
 }
 
-// counters returns the number of requests that exceeded each limit.
+// counters returns the number of requests that exceeded each limit, in any order.
 func (l *rateLimiter) counters() (list []Sample) {
 	mode := "enforcing"
 	if l.rates.Count {
 		mode = "permissive"
 	}
-	for _, b := range []struct {
-		limit string
-		*bucket
-	}{{"global/read", l.read}, {"global/write", l.write}} {
-		if b.bucket != nil {
-			list = append(list, Count("consul.rpc.rate_limit.exceeded", b.exceeded.Load(), map[string]string{"limit_type": b.limit, "mode": mode}))
+	for limit, b := range map[string]*bucket{"global/read": l.read, "global/write": l.write} {
+		if b != nil {
+			list = append(list, Count("consul.rpc.rate_limit.exceeded", b.exceeded.Load(), map[string]string{"limit_type": limit, "mode": mode}))
 		}
 	}
 	return list

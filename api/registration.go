@@ -16,7 +16,7 @@ var uuidPattern = regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-
 // toRegistration converts a request body to a catalog registration and fills in
 // defaults. It rejects input that the catalog would always reject, before it reaches
 // the Raft log. It calls warn for input that has no effect.
-func toRegistration(r *CatalogRegistration, datacenter string, warn func(string)) (catalog.Registration, error) {
+func toRegistration(r *CatalogRegistration, datacenter string, warn func(...string)) (catalog.Registration, error) {
 	reg := catalog.Registration{
 		Node: catalog.Node{
 			ID: r.ID, Node: r.Node, Address: r.Address, Datacenter: datacenter,

@@ -108,8 +108,7 @@ func (a *API) snapshotRestore(c *call) (any, error) {
 	}
 	if restoreErr == nil {
 		c.reportRestore(append(u.notes, a.aclDisabledNotes(c)...))
-	}
-	if restoreErr != nil && u.size > 0 {
+	} else if u.size > 0 {
 		// Every server holds the chunks uploaded so far. Discard them now rather than
 		// waiting for the leader to discard them. The client may have disconnected, so
 		// ignore the cancellation of its context.

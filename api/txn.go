@@ -168,7 +168,7 @@ func (a *API) parseOperations(c *call) ([]state.Operation, error) {
 
 // parseOperation validates and converts one operation. It calls warn for input that has
 // no effect.
-func (a *API) parseOperation(op *txnOp, warn func(string)) (state.Operation, error) {
+func (a *API) parseOperation(op *txnOp, warn func(...string)) (state.Operation, error) {
 	switch {
 	case op.count() != 1:
 		return state.Operation{}, Invalidf("Must have exactly one of KV, Node, Service and Check, got %d", op.count())

@@ -33,7 +33,7 @@ func FuzzTxnBody(f *testing.F) {
 		}
 		var ops []state.Operation
 		for i := range list {
-			op, err := a.parseOperation(&list[i], func(string) {})
+			op, err := a.parseOperation(&list[i], func(...string) {})
 			if err != nil {
 				return
 			}
