@@ -161,7 +161,7 @@ func (a *API) serveAudience(from audience, w http.ResponseWriter, r *http.Reques
 		writeError(w, r, noRouteError(r.URL.Path))
 		return
 	}
-	c := &call{w: w, r: a.addAgentInfo(r), pathArg: rest, isDiscovery: isDiscoveryPath(route.path), forwardable: route.forwardable()}
+	c := &call{w: w, r: a.addAgentInfo(r), pathArg: rest, isDiscovery: isDiscoveryPath(route.path)}
 	status := a.serve(c, route)
 	if status >= http.StatusInternalServerError && r.Context().Err() == context.Canceled {
 		status = statusCanceled
@@ -233,7 +233,7 @@ func (a *API) callHandler(c *call, route *route, m method, useCache bool) (any, 
 		}
 		return a.readCached(c)
 	}
-	if c.forwardable {
+	if route.forwardable() {
 		if err := a.checkDatacenter(cmp.Or(c.params.text("datacenter"), c.params.text("dc"))); err != nil {
 			return nil, err
 		}
@@ -261,7 +261,7 @@ func isRead(method string) bool { return method == http.MethodGet || method == h
 // serveUncached serves the requests that the cache sends to refresh its entries.
 func (a *API) serveUncached(w http.ResponseWriter, r *http.Request) {
 	route, rest := a.router.find(r.URL.Path)
-	a.serve(&call{w: w, r: r, pathArg: rest, isDiscovery: isDiscoveryPath(route.path), forwardable: route.forwardable()}, route)
+	a.serve(&call{w: w, r: r, pathArg: rest, isDiscovery: isDiscoveryPath(route.path)}, route)
 }
 
 // checkTenant rejects a non-default namespace or partition in a header. parseQuery does

@@ -27,7 +27,6 @@ type call struct {
 
 	isDiscovery bool   // the route concerns nodes, services or checks
 	isDelete    bool   // the request deletes data, so it is validated strictly
-	forwardable bool   // ?dc= forwards the request to another datacenter
 	bodyBytes   []byte // the request body, once it has been read
 
 	waited bool // the request blocked, so it is excluded from latency metrics

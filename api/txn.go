@@ -292,11 +292,8 @@ type txnKV struct {
 // txnNode is an operation on a node.
 type txnNode struct {
 	Verb string
-	Node txnNodeBody
+	Node catalog.Node
 }
-
-// txnNodeBody is a node in the format that Consul clients send.
-type txnNodeBody catalog.Node
 
 // txnService is an operation on a service of a node.
 type txnService struct {
@@ -346,12 +343,8 @@ func (k *txnKV) UnmarshalJSON(b []byte) error {
 
 // UnmarshalJSON decodes an operation on a node.
 func (n *txnNode) UnmarshalJSON(b []byte) error {
-	return apitypes.DecodeFields(b, n)
-}
-
-// UnmarshalJSON decodes the node of an operation.
-func (n *txnNodeBody) UnmarshalJSON(b []byte) error {
-	return apitypes.DecodeFields(b, n, apitypes.Fields{"CreateIndex": nil, "Locality": nil})
+	node := into(&n.Node, apitypes.Fields{"CreateIndex": nil, "Locality": nil})
+	return apitypes.DecodeFields(b, n, apitypes.Fields{"Node": node})
 }
 
 // UnmarshalJSON decodes an operation on a service.

@@ -1,6 +1,7 @@
 package apitypes
 
 import (
+	"cmp"
 	"errors"
 
 	"praetor/swim/coordinate"
@@ -31,19 +32,11 @@ const (
 	MemberFailed  MemberStatus = 4
 )
 
-func (s MemberStatus) String() string {
-	switch s {
-	case MemberAlive:
-		return "alive"
-	case MemberLeaving:
-		return "leaving"
-	case MemberLeft:
-		return "left"
-	case MemberFailed:
-		return "failed"
-	}
-	return "none"
+var memberStatusNames = map[MemberStatus]string{
+	MemberAlive: "alive", MemberLeaving: "leaving", MemberLeft: "left", MemberFailed: "failed",
 }
+
+func (s MemberStatus) String() string { return cmp.Or(memberStatusNames[s], "none") }
 
 // ErrAlive is returned by api.Pool.ForceLeave for a member that is alive. ForceLeave
 // does nothing in that case, because the member would refute the change.
