@@ -10,20 +10,10 @@ import (
 	"praetor/catalog"
 	"praetor/internal/access"
 	"praetor/internal/acl"
-	"praetor/internal/apitypes"
 	"praetor/internal/diagnosis"
 	"praetor/internal/lib/inprocess"
 	"praetor/internal/server"
 	"praetor/internal/state"
-)
-
-// The response to /v1/agent/status, and its parts.
-type (
-	ClusterStatus = apitypes.ClusterStatus
-	Quorum        = apitypes.Quorum
-	QuorumServer  = apitypes.QuorumServer
-	Failure       = apitypes.Failure
-	ServiceStatus = apitypes.ServiceStatus
 )
 
 // The status is needed most when the servers do not respond, so every step that depends

@@ -36,21 +36,26 @@ type (
 	CheckUpdate           = apitypes.CheckUpdate
 )
 
-// The agent, its gossip pool, its metrics and user events.
+// The agent, its gossip pool, its metrics, user events and the status that it reports.
 type (
-	Member       = apitypes.Member
-	MemberStatus = apitypes.MemberStatus
-	Self         = apitypes.Self
-	SelfConfig   = apitypes.SelfConfig
-	Host         = apitypes.Host
-	HostMemory   = apitypes.HostMemory
-	HostCPU      = apitypes.HostCPU
-	HostInfo     = apitypes.HostInfo
-	HostDisk     = apitypes.HostDisk
-	Metrics      = apitypes.Metrics
-	Gauge        = apitypes.Gauge
-	Sample       = apitypes.Sample
-	UserEvent    = apitypes.UserEvent
+	Member        = apitypes.Member
+	MemberStatus  = apitypes.MemberStatus
+	Self          = apitypes.Self
+	SelfConfig    = apitypes.SelfConfig
+	Host          = apitypes.Host
+	HostMemory    = apitypes.HostMemory
+	HostCPU       = apitypes.HostCPU
+	HostInfo      = apitypes.HostInfo
+	HostDisk      = apitypes.HostDisk
+	Metrics       = apitypes.Metrics
+	Gauge         = apitypes.Gauge
+	Sample        = apitypes.Sample
+	UserEvent     = apitypes.UserEvent
+	ClusterStatus = apitypes.ClusterStatus
+	Quorum        = apitypes.Quorum
+	QuorumServer  = apitypes.QuorumServer
+	Failure       = apitypes.Failure
+	ServiceStatus = apitypes.ServiceStatus
 )
 
 // The operator endpoints.
