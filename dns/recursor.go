@@ -25,6 +25,8 @@ const (
 	// silentWait is how long a query waits for a silent recursor before it also asks the
 	// next one.
 	silentWait = 50 * time.Millisecond
+	// silentDomains is high enough that a dead domain does not make a recursor seem dead.
+	silentDomains = 3
 	// warningInterval is the minimum time between two warnings about one recursor.
 	warningInterval = time.Minute
 	// domainDepth is the number of labels, from the right, that distinguish domains.
@@ -42,9 +44,9 @@ type recursor struct {
 	pending   []*attempt         // oldest first; at most Limits.Recursions
 	domains   map[string]*domain // of the pending attempts
 	repliedAt time.Time          // of the last reply, with any response code
-	// silent means that the recursor has not replied since it was sent a query that a
-	// later one answered. A timeout alone proves nothing, because the domain may be dead.
-	silent bool
+	// missed holds the second-level domains for which a later recursor has answered in this
+	// one's place since its last reply. It is silent once there are silentDomains.
+	missed []string
 
 	failures     int // since warnedAt
 	warnedAt     time.Time
@@ -140,7 +142,7 @@ func (r *recursor) start(h *Handler, q *dns.Msg, transport Transport, finished c
 		}
 		finished <- a
 	}()
-	return a, r.silent
+	return a, len(r.missed) == silentDomains
 }
 
 // query is like Handler.queryRecursor, but survives an Exchange that panics or has no
@@ -206,7 +208,12 @@ func (a *attempt) overtaken() {
 	r := a.recursor
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.silent = r.silent || r.repliedAt.Before(a.started)
+	if len(a.domains) < 2 || r.repliedAt.After(a.started) || len(r.missed) == silentDomains {
+		return
+	}
+	if name := a.domains[1].name; !slices.Contains(r.missed, name) {
+		r.missed = append(r.missed, name)
+	}
 }
 
 // finish records and logs the outcome of an attempt for name.
@@ -218,7 +225,7 @@ func (r *recursor) finish(a *attempt, name string, replied bool, err error) {
 		if r.warnedSilent {
 			r.server.log.Info("dns: recursor responds again", "recursor", r.address)
 		}
-		r.repliedAt, r.silent, r.warnedSilent = time.Now(), false, false
+		r.repliedAt, r.missed, r.warnedSilent = time.Now(), nil, false
 	}
 	if err == nil || r.server.stopped.Err() != nil {
 		return

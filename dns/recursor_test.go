@@ -99,7 +99,7 @@ func TestDeadRecursorFailsNoQuery(t *testing.T) {
 		n.start(sourceWithAliases())
 		const timeout = 2100 * time.Millisecond
 		n.run(network, flow{"n%d.example.test.", 400, second, timeout},
-			flow{"db.node.consul.", 20, second, timeout}, localFlow)
+			flow{"db.node.consul.", 20, second, timeout}, flow{"www.d%d.test.", 1, second, timeout}, localFlow)
 		n.wantResolved(network, "a.test.", second, 2*silentWait)
 		if got := n.logged("failed to answer"); got != 1 || n.logged(first) != 1 {
 			n.t.Errorf("%d warnings, want one about %s", got, first)
@@ -175,6 +175,21 @@ func TestDeadDomainDoesNotChangeOrderOfRecursors(t *testing.T) {
 		n.addRecursor(func(name string) time.Duration { return min(exceptDead(name), 0) })
 		n.start(sampleSource())
 		n.wantResolved(network, "dead.test.", "SERVFAIL", 4100*time.Millisecond)
+		n.wantResolved(network, "a.test.", first, time.Second)
+	})
+}
+
+func TestDomainThatOnlyOneRecursorCannotReachDoesNotChangeOrder(t *testing.T) {
+	overEachTransport(t, func(n *testNet, network string) {
+		first := n.addRecursor(func(name string) time.Duration {
+			if exceptDead(name) == never {
+				return never
+			}
+			return 3 * silentWait
+		})
+		second := n.addRecursor(after(time.Millisecond))
+		n.start(sampleSource())
+		n.run(network, flow{"n%d.dead.test.", 5, second, 2100 * time.Millisecond})
 		n.wantResolved(network, "a.test.", first, time.Second)
 	})
 }

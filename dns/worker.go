@@ -11,8 +11,13 @@ import (
 	"praetor/internal/lib/panics"
 )
 
-// headerSize is the length of a message's header (RFC 1035, section 4.1.1).
-const headerSize = 12
+const (
+	// headerSize is the length of a message's header (RFC 1035, section 4.1.1).
+	headerSize = 12
+	// maxQuerySize limits the cost of decoding a query, in which two bytes can stand for a
+	// name of 255. A real query has a few hundred bytes.
+	maxQuerySize = 4096
+)
 
 // A worker serves one query at a time: the datagrams of one goroutine, or the queries of
 // one TCP connection.
@@ -40,6 +45,9 @@ func (w *worker) respond(message []byte, from netip.Addr, buf []byte) (reply []b
 		}
 	}()
 	defer panics.Recover(w.server.log, &err)
+	if len(message) > maxQuerySize {
+		message = message[:headerSize] // no question results in FORMERR
+	}
 	if q.Unpack(message) != nil {
 		// An error after the question is most likely in the OPT record. A FORMERR without
 		// one would mean that EDNS0 is unsupported (RFC 6891, section 7).
