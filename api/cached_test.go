@@ -266,6 +266,18 @@ func TestCacheEvictsLeastRecentlyUsed(t *testing.T) {
 	})
 }
 
+// Each watch keeps its regular expressions in a server's memory.
+func TestCacheKeepsFewFiltersWithRegularExpressions(t *testing.T) {
+	runCacheTest(t, func(c *clientAgent) {
+		nodes := func(n int) string { return "/v1/catalog/nodes?cached&filter=Node+m%61tches+x" + strings.Repeat("x", n) }
+		for n := range 128 {
+			c.get(nodes(n), "", "MISS", "")
+		}
+		c.get(nodes(1), "", "HIT", "0")
+		c.get(nodes(0), "", "MISS", "")
+	})
+}
+
 // An entry with waiters is never evicted, however many other entries are requested.
 // When every entry has waiters, the next query blocks on the server instead.
 func TestFullCacheWakesAllWatchers(t *testing.T) {

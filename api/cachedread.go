@@ -14,6 +14,7 @@ import (
 	"praetor/internal/header"
 	"praetor/internal/lib/cache"
 	"praetor/internal/lib/inprocess"
+	"praetor/internal/lib/pattern"
 	"praetor/internal/lib/progress"
 	"praetor/internal/state"
 )
@@ -285,5 +286,8 @@ func isCacheable(r *inprocess.Response) bool { return r.Status == http.StatusOK 
 // cacheResult returns r in the form in which it is cached under key.
 func cacheResult(key string, r *inprocess.Response) cache.Result[*inprocess.Response] {
 	size := cap(r.Body) + 2*len(key) // the watch's request is about as large as the key
+	if pattern.MayBeIn(key) {
+		size += 1 << 20 // the watch keeps the compiled expressions in a server's memory
+	}
 	return cache.Result[*inprocess.Response]{Value: r, Index: r.Index(), Staleness: r.Staleness(), Size: size}
 }

@@ -6,6 +6,7 @@ import (
 	"hash/maphash"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -13,6 +14,7 @@ import (
 
 	"praetor/internal/lib/inprocess"
 	"praetor/internal/lib/panics"
+	"praetor/internal/lib/pattern"
 	"praetor/internal/lib/progress"
 	"praetor/internal/lib/slowlock"
 )
@@ -34,10 +36,13 @@ import (
 // ask=/v1/catalog/nodes?index=7, and receives only newer results.
 const (
 	maxQueries        = 32
+	maxPatterns       = 4        // queries whose filter has a regular expression, which may cost several MiB
 	maxBodySize       = 64 << 20 // bytes per response
 	pollInterval      = time.Second
 	keepaliveInterval = 5 * time.Second
 )
+
+var tooManyPatterns = "at most " + strconv.Itoa(maxPatterns) + " filters that use \"matches\" can be active; close another tab"
 
 // update is one line of the stream: the latest result of one query.
 type update struct {
@@ -92,7 +97,14 @@ func (p *pageHandler) serveLive(w http.ResponseWriter, r *http.Request) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()
+	patterns := 0
 	for i, query := range queries {
+		if slices.ContainsFunc(paramsOf(query)["filter"], pattern.MayBeIn) {
+			if patterns++; patterns > maxPatterns {
+				_ = s.send(update{Ask: i, Status: http.StatusBadRequest, Leader: true, Error: tooManyPatterns}) // as if the query had failed
+				continue
+			}
+		}
 		wg.Go(func() {
 			defer panics.Recover(nil, nil)
 			defer cancel()
@@ -115,7 +127,7 @@ func (p *pageHandler) serveLive(w http.ResponseWriter, r *http.Request) {
 func (p *pageHandler) watch(ctx context.Context, r *http.Request, position int, query string, s *stream) {
 	seed := maphash.MakeSeed()
 	var lastHash uint64
-	index := queryIndex(query)
+	index := paramsOf(query).Get("index")
 	for ctx.Err() == nil {
 		start := time.Now()
 		result, next := p.runQuery(ctx, r, query, index)
@@ -145,11 +157,11 @@ func (p *pageHandler) watch(ctx context.Context, r *http.Request, position int, 
 	}
 }
 
-// queryIndex returns the index parameter of a query.
-func queryIndex(path string) string {
+// paramsOf returns the parameters of a query.
+func paramsOf(path string) url.Values {
 	_, query, _ := strings.Cut(path, "?")
 	q, _ := url.ParseQuery(query)
-	return q.Get("index")
+	return q
 }
 
 // runQuery runs a query once on behalf of the browser. If index is set, it blocks until
@@ -165,9 +177,13 @@ func (p *pageHandler) runQuery(ctx context.Context, r *http.Request, path, index
 		q.Set("wait", "60s")
 		u.RawQuery = q.Encode()
 	}
-	req := r.Clone(ctx)
-	req.URL, req.RequestURI = u, u.RequestURI()
-	req.Header.Del("Accept-Encoding")
+	req := r.WithContext(ctx)
+	req.URL, req.RequestURI, req.Header = u, u.RequestURI(), http.Header{}
+	for _, name := range []string{"X-Consul-Token", "Authorization"} { // other headers would only multiply the cost
+		if value := r.Header.Get(name); value != "" {
+			req.Header.Set(name, value)
+		}
+	}
 	resp, err := inprocess.Do(ctx, p.next, req, maxBodySize)
 	if err != nil {
 		return update{Status: http.StatusInternalServerError, Leader: true, Error: err.Error()}, ""

@@ -6,10 +6,12 @@ import (
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -198,4 +200,25 @@ func readBody(t *testing.T, res *http.Response) string {
 		t.Fatal(err)
 	}
 	return b.String()
+}
+
+func TestLiveDoesNotMultiplyCost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var running atomic.Int32
+		h := New(Config{On: true}, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			if running.Add(1); len(r.Header) != 1 || r.Header.Get("X-Consul-Token") != "t" {
+				t.Errorf("headers = %v, want only the token", r.Header)
+			}
+			<-r.Context().Done()
+		}))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		asks := url.Values{"ask": append(slices.Repeat([]string{"/v1/a?filter=ID+m%61tches+x"}, maxPatterns+2), "/v1/a?filter=ID+in+x")}
+		r, w := httptest.NewRequestWithContext(ctx, "GET", "/ui/live?"+asks.Encode(), nil), httptest.NewRecorder()
+		r.Header = http.Header{"X-Consul-Token": {"t"}, "Padding": {"x"}}
+		h.ServeHTTP(w, r)
+		if running.Load() != maxPatterns+1 || strings.Count(w.Body.String(), `"status":400`) != 2 {
+			t.Errorf("%d queries ran, want %d and two errors:\n%s", running.Load(), maxPatterns+1, w.Body)
+		}
+	})
 }

@@ -48,6 +48,9 @@ func (b *Budget) Compile(expr string) (*regexp.Regexp, error) {
 	return regexp.Compile("(?:)" + expr)
 }
 
+// MayBeIn reports whether a filter may contain a regular expression, without parsing it.
+func MayBeIn(filter string) bool { return strings.Contains(filter, "matches") }
+
 // parseCost estimates the memory for the character classes of expr, which the parser
 // builds before anything can be counted. Each enclosing group may copy them.
 func parseCost(expr string) Budget {
