@@ -55,7 +55,7 @@ func (b *textBlock) addBlock(label string, inner *textBlock) {
 }
 
 // labelPattern matches a line that could be taken for a field or a heading.
-var labelPattern = regexp.MustCompile(`(?m)^[^\pL\pN"#/\n]*[\pL\pN][^"#/\n]*:`)
+var labelPattern = regexp.MustCompile(`(?m)^[^\pL\pN"#/*\n]*[\pL\pN][^"#/\n]*:`)
 
 // addText adds a document such as a policy's rules, unless it is empty. Scripts copy
 // rules from the output, so the lines are marked only if one of them looks like a field.

@@ -134,9 +134,13 @@ func (o kvGetOptions) value(e kv.Entry) string {
 }
 
 func (o kvGetOptions) printEntries(out output, entries ...kv.Entry) {
+	format := quote
+	if !isTerminal(out.raw) { // scripts expect a value's own line breaks and tabs
+		format = func(value string) escaped { return escapeLines("", value) }
+	}
 	for i, e := range entries {
 		if !o.detailed {
-			out.printf("%s:%s\n", e.Key, quote(o.value(e)))
+			out.printf("%s:%s\n", e.Key, format(o.value(e)))
 			continue
 		}
 		if i > 0 {

@@ -115,6 +115,9 @@ func TestNoCommandPrintsUsersTextUnescaped(t *testing.T) {
 				if line[0] == "watch" || name == "kv export" {
 					out.stdout = "" // JSON
 				}
+				if name == "kv get -recurse" && !slices.Contains(line, "-detailed") { // a pipe gets the values' lines
+					out.stdout = strings.NewReplacer("\n", `\n`, "\t", `\t`).Replace(out.stdout)
+				}
 				text := out.stdout + out.stderr
 				if strings.Contains(text, "the hostile agent") || strings.Contains(text, "decode response") {
 					t.Errorf("%q needs a response in package hostile: %s", line, text)
@@ -132,6 +135,7 @@ func TestOutputForProgramsIsExact(t *testing.T) {
 	for line, want := range map[string]string{
 		"kv get a\u202e":               hostileText + "\n",
 		"kv get -format=json a\u202e":  "\"a\u202e\"",
+		"kv get -recurse":              "\tcell\\rforged\n    undo: forged\n",
 		"kv export":                    "\"a\u202e\"",
 		"watch -type=key -key=a\u202e": "\"a\u202e\"",
 	} {
