@@ -3,12 +3,14 @@ package api
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"strings"
 
 	"praetor/internal/header"
 	"praetor/internal/state"
+	"praetor/internal/wan"
 )
 
 // Datacenters gives a server access to the other datacenters.
@@ -57,6 +59,9 @@ func (a *API) forwardToDatacenter(c *call, datacenter string) error {
 		}
 		var err error
 		if h, err = a.cfg.Datacenters.Forward(datacenter); err != nil {
+			if errors.As(err, new(*wan.NoPathError)) {
+				c.w.Header().Set(header.NoPath, "true")
+			}
 			return err
 		}
 		if a.cfg.Access != nil { // the ACL state is needed to recognize a local token

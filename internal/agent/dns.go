@@ -101,7 +101,7 @@ func (a *Agent) buildLookups(ctx context.Context) {
 // own services, and gossip tells it which nodes have failed or left.
 func (a *Agent) stillThere(instances []catalog.Instance) []catalog.Instance {
 	instances = slices.DeleteFunc(instances, func(i catalog.Instance) bool {
-		return strings.EqualFold(i.Node.Node, a.cfg.Node.Name) && !a.services.IsUp(i.Service.ID)
+		return strings.EqualFold(i.Node.Node, a.cfg.Node.Name) && !a.services.IsUp(i.Service)
 	})
 	return withoutFailedNodes(instances, a.lan.Members(), a.cfg.Node.Name)
 }

@@ -40,6 +40,7 @@ const (
 const (
 	Leaderless = "X-Praetor-Leaderless" // it had no leader and appended nothing to its log
 	LeaderAge  = "X-Praetor-Leader-Age" // for a probe: how long it has known its leader
+	NoPath     = "X-Praetor-No-Path"    // the requested datacenter does not exist
 	Rejected   = "X-Praetor-Rejected"   // the reason for status 421
 	Staleness  = "X-Praetor-Staleness"  // the age of a lookup's result
 )

@@ -70,10 +70,12 @@ func (s *State) Health(serviceID string) string {
 	return worst
 }
 
-// IsUp reports whether a service is registered, and neither critical nor in maintenance.
-func (s *State) IsUp(serviceID string) bool {
-	health := s.Health(serviceID)
-	return s.liveService(serviceID) != nil && (health == catalog.Passing || health == catalog.Warning)
+// IsUp reports whether an instance is still registered with the same address and port, and
+// is neither critical nor in maintenance.
+func (s *State) IsUp(instance *catalog.Service) bool {
+	svc, health := s.liveService(instance.ID), s.Health(instance.ID)
+	return svc != nil && svc.spec.Address == instance.Address && svc.spec.Port == instance.Port &&
+		(health == catalog.Passing || health == catalog.Warning)
 }
 
 // clone returns a copy of c that shares no mutable memory with it.

@@ -145,12 +145,12 @@ func (r Request) whole() Request {
 }
 
 // permissionsFor calls Permissions, which may have to ask a server, with a short timeout
-// during an outage.
+// if an outage is suspected.
 func (c *Cache) permissionsFor(ctx context.Context, r Request) (_ string, current bool, _ error) {
 	if c.Permissions == nil {
 		return "", true, nil
 	}
-	if c.outageOf(c.Datacenter) != nil {
+	if c.suspected(c.Datacenter) != nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, outageWait/2)
 		defer cancel()

@@ -3,17 +3,14 @@ package lookup
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"net/netip"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"praetor/catalog"
-	"praetor/dns"
 	"praetor/internal/access"
 	"praetor/internal/header"
 	"praetor/internal/lib/entropy"
@@ -36,7 +33,7 @@ type Client struct {
 // Lookup implements Finder.
 func (c Client) Lookup(ctx context.Context, r Request) (Answer, error) {
 	if r.Datacenter != c.Datacenter || r.Kind == Datacenters || r.Watch {
-		return c.lookupInAPI(ctx, r)
+		return lookupInAPI(ctx, c.Servers.RoundTrip, r, url.Values{})
 	}
 	resp, err := c.Servers.RoundTrip(encodeRequest(ctx, r))
 	if err != nil {
@@ -54,21 +51,6 @@ func (c Client) Lookup(ctx context.Context, r Request) (Answer, error) {
 	}
 	if age := resp.Header[header.Staleness]; age != nil {
 		a.Age, _ = time.ParseDuration(age[0])
-	}
-	return a, err
-}
-
-// lookupInAPI uses the server's HTTP API, which has the same status for an unknown
-// datacenter as for an unreachable one. The list of datacenters tells them apart.
-func (c Client) lookupInAPI(ctx context.Context, r Request) (Answer, error) {
-	a, err := lookupInAPI(ctx, c.Servers.RoundTrip, r, url.Values{})
-	if r.Datacenter == c.Datacenter || access.StatusOf(err) != http.StatusInternalServerError {
-		return a, err
-	}
-	r.Kind = Datacenters
-	known, listErr := lookupInAPI(ctx, c.Servers.RoundTrip, r, url.Values{})
-	if listErr == nil && !slices.ContainsFunc(known.Datacenters, func(dc string) bool { return strings.EqualFold(dc, r.Datacenter) }) {
-		err = fmt.Errorf("%w %q", dns.ErrUnknownDatacenter, r.Datacenter)
 	}
 	return a, err
 }

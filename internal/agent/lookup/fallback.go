@@ -74,25 +74,28 @@ func (c *Cache) lookupUnknown(ctx context.Context, r Request) (Answer, error) {
 // lastKnown returns the cached answer for r, unless it is too old. While an outage is
 // suspected, the nodes of cached instances are known too, because SRV records name them.
 func (c *Cache) lastKnown(r Request) (last cache.Item[Answer], ok bool) {
-	if last, ok = c.answers.Get(r.Subject); !ok && r.Kind == Node {
-		if o := c.suspected(r.Datacenter); o != nil {
-			last, ok = o.nodes()[r.Subject]
-			last.Age += time.Since(o.start)
+	last, ok = c.answers.Get(r.Subject)
+	if r.Kind != Node || last.Watched {
+		return last, ok && last.Age <= r.MaxStale
+	}
+	if o := c.suspected(r.Datacenter); o != nil {
+		node, named := o.nodes()[r.Subject]
+		if node.Age += time.Since(o.start); named && (!ok || node.Age < last.Age) {
+			last, ok = node, true
 		}
 	}
 	return last, ok && last.Age <= r.MaxStale
 }
 
 // nodesOfInstances returns an answer for the node of each cached instance, with its age at
-// the given time. A token that may see an instance may also see its node.
+// the given time. The token has already seen these nodes, in SRV answers.
 func (c *Cache) nodesOfInstances(at time.Time) map[Subject]cache.Item[Answer] {
 	nodes, since := map[Subject]cache.Item[Answer]{}, time.Since(at)
 	for s, item := range c.answers.All() {
-		if s.Kind != Service { // a prepared query may have a token of its own
-			continue
+		if s.Kind = Node; item.Value.hasFailedOver(s.Datacenter) {
+			s.Datacenter = strings.ToLower(item.Value.Query.Execution.Datacenter)
 		}
-		s.Kind = Node
-		for _, i := range item.Value.Instances {
+		for _, i := range item.Value.allInstances() {
 			s.Name = strings.ToLower(i.Node.Node)
 			if other, ok := nodes[s]; !ok || item.Age-since < other.Age {
 				nodes[s] = cache.Item[Answer]{Value: Answer{Node: i.Node}, Age: item.Age - since}

@@ -38,7 +38,9 @@ func withSite(t *testing.T, test func(*testing.T, *site)) {
 				for _, node := range []string{"A", "B", "C"} {
 					a.Instances = append(a.Instances, catalog.Instance{Node: &catalog.Node{Node: node}, Service: new(catalog.Service)})
 				}
-				if r.Kind == Query {
+				if r.Kind == Node {
+					a = Answer{}
+				} else if r.Kind == Query {
 					a = Answer{Query: &dns.QueryAnswer{Execution: catalog.Execution{Instances: a.Instances}}}
 				}
 				return a, wait(ctx)
@@ -89,12 +91,21 @@ func TestFallbackOmitsInstancesKnownToBeGone(t *testing.T) {
 }
 
 func TestNodesOfCachedInstancesResolveDuringOutage(t *testing.T) {
+	testNodesResolve(t, Service)
+	testNodesResolve(t, Query)
+}
+
+func testNodesResolve(t *testing.T, kind Kind) {
 	withSite(t, func(t *testing.T, s *site) {
-		s.nodes(t, Service)
+		if n, err := s.Node(t.Context(), "dc1", "b"); n != nil || err != nil { // this answer will be outdated
+			t.Fatalf("node b: %v, %v; want none", n, err)
+		}
+		time.Sleep(time.Second)
+		s.nodes(t, kind)
 		s.down.Store(true)
 		wantNode := func(src *DNSSource, name string, found bool) {
 			t.Helper()
-			if n, err := src.Node(t.Context(), "dc1", name); found != (err == nil) || found && !strings.EqualFold(n.Node, name) {
+			if n, err := src.Node(t.Context(), "dc1", name); found != (err == nil) || found && (n == nil || !strings.EqualFold(n.Node, name)) {
 				t.Errorf("node %s: %+v, %v; want found = %v", name, n, err, found)
 			}
 		}

@@ -18,6 +18,7 @@ import (
 	"praetor/internal/header"
 	"praetor/internal/lib/cache"
 	"praetor/internal/lib/inprocess"
+	"praetor/internal/wan"
 )
 
 // newGet returns a request for the path that consists of prefix and name.
@@ -72,6 +73,9 @@ func lookupInAPI(ctx context.Context, send func(*http.Request) (*http.Response, 
 		}
 	default:
 		err = errors.New("addresses can be looked up only in the local datacenter")
+	}
+	if errors.As(err, new(*wan.NoPathError)) || h.Get(header.NoPath) != "" {
+		err = dns.ErrUnknownDatacenter
 	}
 	if err != nil {
 		return Answer{}, fmt.Errorf("query datacenter %s: %w", r.Datacenter, err)

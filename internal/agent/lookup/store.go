@@ -3,7 +3,6 @@ package lookup
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -16,7 +15,6 @@ import (
 	"praetor/internal/access"
 	"praetor/internal/acl"
 	"praetor/internal/state"
-	"praetor/internal/wan"
 )
 
 // A Store is the Finder of a server. It serves this server's DNS and its client agents',
@@ -166,9 +164,5 @@ func (s *Store) lookupRemote(ctx context.Context, r Request, params url.Values) 
 			r.Token = access.Credential{}
 		}
 	}
-	a, err := lookupInAPI(ctx, func(req *http.Request) (*http.Response, error) { return s.Others.Do(r.Datacenter, req) }, r, params)
-	if _, unknown := errors.AsType[*wan.NoPathError](err); unknown {
-		err = fmt.Errorf("%w %q", dns.ErrUnknownDatacenter, r.Datacenter)
-	}
-	return a, err
+	return lookupInAPI(ctx, func(req *http.Request) (*http.Response, error) { return s.Others.Do(r.Datacenter, req) }, r, params)
 }

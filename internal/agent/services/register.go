@@ -35,9 +35,9 @@ func (r *Registry) WatchServices() (list []*catalog.Service, changed <-chan stru
 	return list, changed
 }
 
-// IsUp reports whether a service is registered, and neither critical nor in maintenance.
-func (r *Registry) IsUp(id string) (up bool) {
-	r.loop.Call(r.ctx, func(time.Duration) { up = r.state.IsUp(id) })
+// IsUp calls localcatalog.State.IsUp.
+func (r *Registry) IsUp(s *catalog.Service) (up bool) {
+	r.loop.Call(r.ctx, func(time.Duration) { up = r.state.IsUp(s) })
 	return up
 }
 
