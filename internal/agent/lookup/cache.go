@@ -175,17 +175,8 @@ func (a Answer) isOrderedFor(r Request) bool {
 	return !a.sortedFor.IsValid() || a.sortedFor == r.Client.Addr
 }
 
-// fetch passes r to the next Finder, and stores the answer if r is cacheable. Concurrent
-// lookups of a popular name then share requests.
+// fetch passes r to the next Finder, and stores the answer if r is cacheable.
 func (c *Cache) fetch(ctx context.Context, r Request) (Answer, error) {
-	var turn coalesce.Turn[Subject, Answer]
-	if r.cacheable && r.Kind != Query && r.Limit == 0 { // the answer depends only on the subject
-		var shared *Answer
-		if shared, turn = c.shared.Join(ctx, r.Subject); shared != nil {
-			return *shared, nil
-		}
-		defer turn.End()
-	}
 	if party := r.slowParty(c.Datacenter); party != "" {
 		if !c.limiter.acquire(party) {
 			return Answer{}, errTooManyLookups
@@ -201,10 +192,7 @@ func (c *Cache) fetch(ctx context.Context, r Request) (Answer, error) {
 	if !r.cacheable {
 		return a, nil
 	}
-	if a, err = c.store(ctx, r, a, sent); err == nil {
-		turn.Share(a)
-	}
-	return a, err
+	return c.store(ctx, r, a, sent)
 }
 
 // slowParty names what may delay r while the local servers are healthy, or returns "".

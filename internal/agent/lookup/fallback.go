@@ -9,6 +9,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/lib/cache"
+	"praetor/internal/lib/coalesce"
 	"praetor/internal/lib/panics"
 )
 
@@ -28,11 +29,24 @@ const (
 var errAllGone = errors.New("no server responds, and all cached instances are gone")
 
 // lookupKnown asks a server, and falls back to the last known answer unless the server
-// responds promptly.
+// responds promptly. Concurrent lookups of a popular name share requests.
 func (c *Cache) lookupKnown(ctx context.Context, r Request) (Answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, fallbackWait)
+	deadline := time.Now().Add(fallbackWait)
+	var turn coalesce.Turn[Subject, Answer]
+	if r.Kind != Query && r.Limit == 0 { // the answer depends only on the subject
+		// Joining needs no timer, because the lookup that sends the request began earlier.
+		var shared *Answer
+		if shared, turn = c.shared.Join(ctx, r.Subject); shared != nil {
+			return *shared, nil
+		}
+		defer turn.End()
+	}
+	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	a, err := c.fetch(ctx, r)
+	if err == nil {
+		turn.Share(a)
+	}
 	if err == nil || isDefinite(err) {
 		return a, err
 	}

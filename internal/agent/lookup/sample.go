@@ -21,7 +21,7 @@ func (c *Cache) reconcile(ctx context.Context, r Request, sample Answer) (Answer
 	if sample.isPartial() || maps.Equal(sample.matches(f), last.Value.matches(f)) {
 		return sample, nil
 	}
-	return c.fetch(ctx, r.whole())
+	return c.lookupKnown(ctx, r.whole())
 }
 
 func (a Answer) isPartial() bool { return a.Partial || a.Query != nil && a.Query.Execution.Partial }
