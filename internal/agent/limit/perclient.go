@@ -1,9 +1,12 @@
 package limit
 
 import (
+	"errors"
 	"io"
 	"net"
+	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"praetor/internal/lib/early"
@@ -22,14 +25,14 @@ type perClientListener struct {
 	clientWarning, totalWarning Warning // used only by Accept
 
 	mu   sync.Mutex
-	open map[string]int // connections by client address
+	open map[string]map[*countedConn]bool // by client address
 }
 
 // PerClient limits the connections that each client may have to l. It calls limit for
 // each new connection; 0 means no limit. Each connection also occupies one element of
 // slots until it is closed. warn has the same parameters as slog.Logger.Warn.
 func PerClient(l net.Listener, limit func() int, slots chan struct{}, warn func(msg string, args ...any)) net.Listener {
-	return &perClientListener{Listener: l, limit: limit, slots: slots, warn: warn, open: map[string]int{}}
+	return &perClientListener{Listener: l, limit: limit, slots: slots, warn: warn, open: map[string]map[*countedConn]bool{}}
 }
 
 // Accept implements net.Listener.
@@ -43,7 +46,8 @@ func (p *perClientListener) Accept() (net.Conn, error) {
 		if err != nil {
 			host = "" // all Unix socket clients count as one
 		}
-		if !p.acquire(host) {
+		counted := &countedConn{Conn: c, host: host}
+		if !p.acquire(counted) && !(p.closeAbandoned(host) && p.acquire(counted)) {
 			reject(c, clientLimitResponse)
 			if times := p.clientWarning.Count(); times > 0 { // log it too, because few clients display the response
 				p.warn("agent: rejected an HTTP connection because the client has too many open connections",
@@ -53,10 +57,11 @@ func (p *perClientListener) Accept() (net.Conn, error) {
 		}
 		select {
 		case p.slots <- struct{}{}:
-			return &countedConn{Conn: c, onClose: func() { <-p.slots; p.release(host) }}, nil
+			counted.onClose = func() { <-p.slots; p.release(counted) }
+			return counted, nil
 		default:
 		}
-		p.release(host)
+		p.release(counted)
 		reject(c, totalLimitResponse)
 		if times := p.totalWarning.Count(); times > 0 {
 			p.warn("agent: rejected an HTTP connection because the agent has too many open connections",
@@ -83,29 +88,58 @@ func reject(c net.Conn, response string) {
 	c.Close()
 }
 
-func (p *perClientListener) acquire(host string) bool {
+func (p *perClientListener) acquire(c *countedConn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if limit := p.limit(); limit > 0 && p.open[host] >= limit {
+	if limit := p.limit(); limit > 0 && len(p.open[c.host]) >= limit {
 		return false
 	}
-	p.open[host]++
+	if p.open[c.host] == nil {
+		p.open[c.host] = map[*countedConn]bool{}
+	}
+	p.open[c.host][c] = true
 	return true
 }
 
-func (p *perClientListener) release(host string) {
+func (p *perClientListener) release(c *countedConn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.open[host]--; p.open[host] == 0 {
-		delete(p.open, host)
+	if delete(p.open[c.host], c); len(p.open[c.host]) == 0 {
+		delete(p.open, c.host)
 	}
+}
+
+// closeAbandoned closes a connection on which the client has stopped sending, if there is one.
+// Its request is still being served, but the client has probably given up on it.
+func (p *perClientListener) closeAbandoned(host string) bool {
+	p.mu.Lock()
+	for c := range p.open[host] {
+		if c.hungUp.Load() {
+			p.mu.Unlock()
+			c.Close()
+			return true
+		}
+	}
+	p.mu.Unlock()
+	return false
 }
 
 // countedConn is a connection that calls onClose when it is first closed.
 type countedConn struct {
 	net.Conn
+	host    string
+	hungUp  atomic.Bool
 	once    sync.Once
 	onClose func()
+}
+
+// Read implements net.Conn.
+func (c *countedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+		c.hungUp.Store(true)
+	}
+	return n, err
 }
 
 // CloseWrite implements the method of net.TCPConn.

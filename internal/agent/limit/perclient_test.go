@@ -3,7 +3,6 @@ package limit
 import (
 	"fmt"
 	"io"
-	"maps"
 	"net"
 	"net/http"
 	"slices"
@@ -44,6 +43,24 @@ func (f fakeConn) Write(p []byte) (int, error)      { return f.written.Write(p) 
 
 func (f fakeConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(f.host), Port: 1} }
 func (f fakeConn) Close() error         { *f.closed++; return nil }
+
+func (f fakeConn) Read([]byte) (int, error) { return 0, io.EOF }
+
+func TestAbandonedConnectionMakesRoomForNewOne(t *testing.T) {
+	inner, closed, written := make(fakeListener, 1), make([]int, 4), new(strings.Builder)
+	l := PerClient(inner, func() int { return 2 }, make(chan struct{}, 100), func(string, ...any) {})
+	for i := range 3 {
+		inner <- fakeConn{host: "10.0.0.1", closed: &closed[i], written: written}
+		if c, _ := l.Accept(); i == 1 {
+			c.Read(nil)
+		}
+	}
+	inner <- fakeConn{host: "10.0.0.1", closed: &closed[3], written: written}
+	l.Close()
+	if _, err := l.Accept(); err == nil || !slices.Equal(closed, []int{0, 1, 0, 1}) || strings.Count(written.String(), "429") != 1 {
+		t.Errorf("closed = %v, error %v; want only the second one closed and the fourth rejected", closed, err)
+	}
+}
 
 // A client over its limit is rejected without affecting other clients. The rejection is
 // logged at most once a minute. Closing a connection frees a slot.
@@ -158,7 +175,11 @@ func TestBlockingQueryHoldsItsConnection(t *testing.T) {
 			p := l.(*perClientListener)
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			return maps.Clone(p.open)
+			counts := map[string]int{}
+			for host, conns := range p.open {
+				counts[host] = len(conns)
+			}
+			return counts
 		}
 		client, server := net.Pipe()
 		inner <- server

@@ -13,6 +13,7 @@ import (
 	"praetor/internal/agenttags"
 	"praetor/internal/header"
 	"praetor/internal/iopolicy/forward"
+	"praetor/internal/lib/progress"
 )
 
 // forwarder drives one forward.Request.
@@ -54,6 +55,10 @@ func (e *forwardError) Unwrap() (errs []error) {
 	return errs
 }
 
+// hangupWait is how long a request may start attempts if its client has stopped sending. That
+// client has probably given up, and a late attempt could overwrite its next write.
+const hangupWait = 250 * time.Millisecond
+
 // forward sends req to the servers in pool until one responds, as directed by package
 // forward. req must have been passed through bufferBody.
 func (s *sender) forward(req *http.Request, pool *forward.Pool, identity *agenttags.Identity, o forward.Options) (*http.Response, error) {
@@ -68,6 +73,12 @@ func (s *sender) forward(req *http.Request, pool *forward.Pool, identity *agentt
 	var tried []attemptError
 	e := f.step(forward.Tick)
 	for e.Fail == 0 {
+		if s.now()-start > hangupWait && progress.HungUp(req.Context()) {
+			if e.Send.IsValid() {
+				f.step(forward.Canceled)
+			}
+			return nil, &forwardError{forward.NoLeader, tried}
+		}
 		if !e.Send.IsValid() {
 			select {
 			case <-time.After(e.Wake - s.now()):

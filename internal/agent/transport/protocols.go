@@ -30,7 +30,8 @@ type protocols struct {
 	http2  *http.Transport
 	// uploads has its own connection. On a slow link, other requests would queue behind
 	// an upload, and its window updates behind their responses.
-	uploads *http.Transport
+	uploads  *http.Transport
+	backlogs sync.Map // of *backlog, by server address
 
 	credentials   trust.Credentials // used to open the connections
 	shortRequests sync.WaitGroup    // counts the requests that may use frames
@@ -127,17 +128,14 @@ func newProtocols(ctx context.Context, d Dialer, c trust.Credentials) *protocols
 	ctx, cancel := context.WithCancel(ctx)
 	var http2 http.Protocols
 	http2.SetUnencryptedHTTP2(true)
-	var backlogs sync.Map // by server address
+	p := &protocols{credentials: c, closeFrames: cancel}
 	dial := func(ctx context.Context, protocol byte, addr string) (patientConn, error) {
-		v, _ := backlogs.LoadOrStore(addr, &backlog{created: time.Now()})
-		b := v.(*backlog)
+		b := p.backlogOf(addr)
 		conn, err := d.dial(ctx, protocol, addr, dialTimeout+b.remaining())
 		return patientConn{conn, b}, err
 	}
-	p := &protocols{
-		credentials: c, closeFrames: cancel,
-		frames: mux.NewClient(ctx, func(ctx context.Context, addr string) (net.Conn, error) { return dial(ctx, portMux, addr) }),
-		http2: &http.Transport{
+	newHTTP2 := func(uploads bool) *http.Transport {
+		return &http.Transport{
 			Protocols:          &http2,
 			DisableCompression: true, // only the original client may request it
 			HTTP2: &http.HTTP2Config{
@@ -146,13 +144,19 @@ func newProtocols(ctx context.Context, d Dialer, c trust.Credentials) *protocols
 			},
 			DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 				conn, err := dial(ctx, portHTTP, addr)
-				return liveConn{conn}, err
+				return liveConn{conn, uploads}, err
 			},
-		},
+		}
 	}
-	p.uploads = p.http2.Clone()
+	p.frames = mux.NewClient(ctx, func(ctx context.Context, addr string) (net.Conn, error) { return dial(ctx, portMux, addr) })
+	p.http2, p.uploads = newHTTP2(false), newHTTP2(true)
 	p.uploads.IdleConnTimeout = time.Minute // a server's connections are limited
 	return p
+}
+
+func (p *protocols) backlogOf(addr string) *backlog {
+	b, _ := p.backlogs.LoadOrStore(addr, &backlog{created: time.Now()})
+	return b.(*backlog)
 }
 
 // sendHTTP2 sends a request over HTTP/2. If the request is canceled before it has a
@@ -165,7 +169,9 @@ func (p *protocols) sendHTTP2(req *http.Request) (*http.Response, error) {
 		t = p.uploads
 	}
 	resp, err := t.RoundTrip(req.WithContext(httptrace.WithClientTrace(req.Context(), trace)))
-	if errors.Is(err, context.Canceled) && !connected.Load() {
+	if err == nil {
+		resp.Body = download{resp.Body, p.backlogOf(req.URL.Host)}
+	} else if errors.Is(err, context.Canceled) && !connected.Load() {
 		err = dialError(err)
 	}
 	return resp, err

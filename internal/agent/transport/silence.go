@@ -2,6 +2,7 @@ package transport
 
 import (
 	"errors"
+	"io"
 	"net"
 	"os"
 	"sync/atomic"
@@ -18,9 +19,10 @@ type backlog struct {
 	until   atomic.Int64 // a duration since created; concurrent updates may be lost
 }
 
-// add records n bytes that were sent or received.
-func (b *backlog) add(n int) {
-	d := min(b.remaining()+time.Duration(n)*progress.TimePerByte, progress.Timeout)
+// add records that a transfer has taken this long to advance. On a fast link, that is next
+// to nothing. A hung server earns nothing either.
+func (b *backlog) add(took time.Duration) {
+	d := min(b.remaining()+3*took, progress.Timeout)
 	b.until.Store(int64(time.Since(b.created) + d))
 }
 
@@ -42,23 +44,39 @@ func (c patientConn) SetReadDeadline(t time.Time) error {
 // A liveConn is an HTTP/2 connection that fails when the server falls silent. net/http
 // would wait for the reply to a PING, but on a slow link that reply queues behind data.
 // Any byte proves as much.
-type liveConn struct{ patientConn }
+type liveConn struct {
+	patientConn
+	uploads bool // it carries only uploads, whose pace shows in the server's window updates
+}
 
 // Read implements net.Conn. It fails after two periods of silence, the second of which
 // follows a PING.
 func (c liveConn) Read(p []byte) (n int, err error) {
+	start := time.Now()
 	for range 2 {
 		_ = c.SetReadDeadline(time.Now().Add(pingAfter)) // if this fails, so does the read
 		if n, err = c.Conn.Read(p); !errors.Is(err, os.ErrDeadlineExceeded) {
 			break
 		}
 	}
-	c.backlog.add(n)
+	if took := time.Since(start); c.uploads && n > 0 && took < pingAfter/2 { // not the reply to a PING
+		c.backlog.add(took)
+	}
 	return n, err
 }
 
-// Write implements net.Conn.
-func (c liveConn) Write(p []byte) (int, error) {
-	c.backlog.add(len(p))
-	return c.Conn.Write(p)
+// A download is a response body whose pace is recorded.
+type download struct {
+	io.ReadCloser
+	backlog *backlog
+}
+
+// Read implements io.Reader.
+func (d download) Read(p []byte) (int, error) {
+	start := time.Now()
+	n, err := d.ReadCloser.Read(p)
+	if n > 0 {
+		d.backlog.add(time.Since(start))
+	}
+	return n, err
 }

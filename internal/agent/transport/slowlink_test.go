@@ -153,12 +153,51 @@ func TestLargeTransfersDoNotDelaySmallOnes(t *testing.T) {
 func TestQueueingDelayAfterLargeTransferBreaksNoConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newLinkedServer(t, false, serveSizes)
+		s.slow()
 		s.transfer(t, "GET", "/v1/kv/large", 0, 700_000)
-		s.net.AddRule(memnet.Rule{To: nearAddr, Delay: 15 * time.Second})
+		time.AfterFunc(20*time.Second, s.net.AddRule(memnet.Rule{To: nearAddr, Delay: 15 * time.Second})) // until it drains
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		wg.Go(func() { s.transfer(t, "PUT", "/v1/kv/large", mux.MaxBody+1, 4) }) // needs a new connection
 		s.transfer(t, "PUT", "/v1/kv/small", 1, 4)
+	})
+}
+
+func TestLargeTransfersOnFastLinkDoNotDelayDetectionOfSilentServer(t *testing.T) {
+	for _, size := range []int{1, 400_000} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newLinkedServer(t, false, serveSizes)
+			s.transfer(t, "PUT", "/v1/kv/small", 1, 4)
+			s.transfer(t, "GET", "/v1/kv/large", 0, 700_000)
+			s.transfer(t, "PUT", "/v1/kv/large", 400_000, 4)
+			s.far.PowerOff()
+			w, start := httptest.NewRecorder(), time.Now()
+			s.proxy.ServeHTTP(w, httptest.NewRequest("PUT", "/v1/kv/a", bytes.NewReader(make([]byte, size))))
+			if took := time.Since(start); w.Code != http.StatusInternalServerError || took > 11*time.Second {
+				t.Errorf("%d bytes: status %d after %v, want 500 within 11 s", size, w.Code, took)
+			}
+		})
+	}
+}
+
+// The client may already have sent a newer write.
+func TestAbandonedWriteIsNotSentLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newLinkedServer(t, false, func(_ http.ResponseWriter, r *http.Request) {
+			if r.Method == "PUT" {
+				t.Error("the write arrived")
+			}
+		})
+		servers := NewServers(t.Context(), s.dialer, "dc1", 7*time.Second, slog.New(slog.DiscardHandler))
+		serveAt := func(port int) {
+			servers.update([]swim.Member{{State: swim.Alive, Addr: farPort, Tags: agenttags.ServerTags("dc1", "1", port)}}, "client")
+		}
+		serveAt(1) // refuses connections
+		time.AfterFunc(2*time.Second, func() { serveAt(8300) })
+		s.proxy = servers.Proxy()
+		if got := s.exchange(t, writeRequest); !strings.Contains(got, "No cluster leader") {
+			t.Errorf("got %q, want the error for no leader", got)
+		}
 	})
 }
 

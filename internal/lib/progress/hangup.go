@@ -32,6 +32,17 @@ func UntilHangup(w http.ResponseWriter, r *http.Request) context.Context {
 	return r.Context()
 }
 
+// HungUp reports whether ctx belongs to an HTTP/1 request whose client has stopped sending.
+func HungUp(ctx context.Context) bool {
+	c, ok := ctx.Value(connectionKey{}).(*connection)
+	if !ok {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.response.hangup != nil && c.response.hangup.Err() != nil
+}
+
 // A connection serves HTTP/1 requests, one at a time. They share its context, timer and
 // response, so that a request allocates none of them.
 type connection struct {
@@ -44,7 +55,7 @@ type connection struct {
 	response response      // hangup is nil between requests
 	timer    *time.Timer   // calls check; nil if no check is due
 	grace    time.Duration // of the current request
-	written  int64         // response.written at the last check
+	written  int64         // response.out.total at the last check
 	idle     time.Duration // since the hangup or the last write
 }
 
@@ -61,7 +72,7 @@ func newConnection(ctx context.Context, conn net.Conn) *connection {
 func (c *connection) serve(h http.Handler, w http.ResponseWriter, r *http.Request) {
 	c.mu.Lock()
 	c.response = response{ResponseWriter: w, hangup: r.Context()}
-	c.response.out = Writer{w, meter{timeout: responseTimeout, setDeadline: c.setWriteDeadline}}
+	c.response.out = Writer{w: w, meter: meter{timeout: responseTimeout, setDeadline: c.setWriteDeadline}}
 	c.grace, c.written, c.idle = hangupGrace, 0, 0
 	if r.ContentLength < 0 || r.ContentLength > uploadSize {
 		c.grace = uploadGrace
@@ -83,7 +94,7 @@ func (c *connection) serve(h http.Handler, w http.ResponseWriter, r *http.Reques
 func (c *connection) check() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch written := c.response.written.Load(); {
+	switch written := c.response.out.total.Load(); {
 	case c.response.hangup == nil:
 		c.timer = nil
 		return

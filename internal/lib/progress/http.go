@@ -39,17 +39,16 @@ func Limit(s *http.Server) {
 			return
 		}
 		m := meter{timeout: responseTimeout, setDeadline: http.NewResponseController(w).SetWriteDeadline, clear: true}
-		(&response{ResponseWriter: w, out: Writer{w, m}}).serve(h, r)
+		(&response{ResponseWriter: w, out: Writer{w: w, meter: m}}).serve(h, r)
 	})
 }
 
 // A response is the http.ResponseWriter that handlers get.
 type response struct {
 	http.ResponseWriter
-	out     Writer
-	written atomic.Int64    // bytes of the body
-	body    *body           // nil unless the request's body may exceed one piece
-	hangup  context.Context // see UntilHangup; nil with HTTP/2
+	out    Writer
+	body   *body           // nil unless the request's body may exceed one piece
+	hangup context.Context // see UntilHangup; nil with HTTP/2
 }
 
 // serve runs h with a limit on the request's body.
@@ -67,7 +66,11 @@ func (w *response) serve(h http.Handler, r *http.Request) {
 	case r.ContentLength > 0:
 		_ = w.SetReadDeadline(time.Now().Add(Timeout)) // it has no effect once the body has arrived
 	}
-	defer w.out.begin() // net/http then sends what it has buffered
+	defer func() {
+		if w.hangup != nil || r.Context().Err() == nil { // a timer would keep a closed HTTP/2 stream in memory
+			w.out.begin() // net/http now sends what it has buffered
+		}
+	}()
 	h.ServeHTTP(w, r)
 }
 
@@ -76,7 +79,8 @@ const bufferedBytes = 2048
 
 // Write implements http.ResponseWriter.
 func (w *response) Write(p []byte) (int, error) {
-	if w.written.Add(int64(len(p))) <= bufferedBytes {
+	if w.out.total.Load()+int64(len(p)) <= bufferedBytes {
+		w.out.total.Add(int64(len(p)))
 		return w.ResponseWriter.Write(p)
 	}
 	return w.out.Write(p)

@@ -11,6 +11,7 @@ package progress
 import (
 	"io"
 	"net"
+	"sync/atomic"
 	"time"
 )
 
@@ -95,12 +96,13 @@ func (r *Reader) Read(p []byte) (int, error) {
 type Writer struct {
 	w io.Writer
 	meter
+	total atomic.Int64 // bytes written
 }
 
 // NewWriter returns a Writer that allows Timeout for each 64 KiB. It takes over the write
 // deadline of c.
 func NewWriter(c net.Conn) *Writer {
-	return &Writer{c, meter{timeout: Timeout, setDeadline: c.SetWriteDeadline}}
+	return &Writer{w: c, meter: meter{timeout: Timeout, setDeadline: c.SetWriteDeadline}}
 }
 
 // Write implements io.Writer.
@@ -110,6 +112,7 @@ func (w *Writer) Write(p []byte) (written int, err error) {
 		n, err = w.w.Write(p[written:min(len(p), written+writePiece)])
 		w.end(start, n, writePiece)
 		written += n
+		w.total.Add(int64(n))
 	}
 	return written, err
 }
