@@ -100,71 +100,48 @@ func (l *Log) Save(w io.Writer) (err error) {
 	return nil
 }
 
-// A loader reads frames until the first error.
-type loader struct {
-	src io.Reader
-	buf []byte
-	err error
-}
-
-// frame calls decode with the next frame, which is valid only during the call.
-func (d *loader) frame(decode func(r *wire.Reader)) {
-	if d.err != nil {
-		return
-	}
-	if d.buf, d.err = wire.ReadFrame(d.src, d.buf, maxFrame); d.err == nil {
-		r := wire.NewReader(d.buf)
-		decode(r)
-		d.err = r.Close()
-	}
-}
-
 // Load reads a Log written by Save. It reads nothing beyond the end of the Log.
 func Load(src io.Reader) (Log, error) {
 	var l Log
 	var numGaps, numStreams int
-	d := loader{src: src}
-	d.frame(func(r *wire.Reader) {
+	d := &wire.FrameReader{Src: src, Limit: maxFrame}
+	d.ReadFrames(1, func(r *wire.Reader) {
 		l.summary = summary{limits: ReadLimits(r), aging: Aging(r.Byte()), seq: r.Uvarint(), oldest: Time(r.Varint())}
 		if numGaps, numStreams = readInt(r), readInt(r); l.aging > Versions || numGaps > maxGaps {
 			r.Fail(wire.ErrValue)
 		}
 	})
 	gaps := radix.New[Gap]().Txn()
-	for i := 0; i < numGaps && d.err == nil; i++ {
-		d.frame(func(r *wire.Reader) { gaps.Insert(r.String(maxName), Gap{readMark(r), r.Uvarint()}) })
-	}
+	d.ReadFrames(uint64(numGaps), func(r *wire.Reader) { gaps.Insert(r.String(maxName), Gap{readMark(r), r.Uvarint()}) })
 	var streams radix.Builder[*Stream]
-	for previous := ""; numStreams > 0 && d.err == nil; numStreams-- {
-		name, s := d.stream(previous)
-		if d.err == nil {
+	for previous := ""; numStreams > 0 && d.Err == nil; numStreams-- {
+		name, s := readStream(d, previous)
+		if d.Err == nil {
 			streams.Add(name, s)
 			previous, l.bytes = name, l.bytes+s.bytes
 		}
 	}
-	if d.err != nil {
-		return Log{}, fmt.Errorf("history: load: %w", d.err)
+	if d.Err != nil {
+		return Log{}, fmt.Errorf("history: load: %w", d.Err)
 	}
 	l.streams, l.gaps = streams.Build(0), gaps.Commit()
 	return l, nil
 }
 
-// stream reads a stream, whose name must sort after previous.
-func (d *loader) stream(previous string) (name string, s *Stream) {
+// readStream reads a stream, whose name must sort after previous.
+func readStream(d *wire.FrameReader, previous string) (name string, s *Stream) {
 	n := 0
-	d.frame(func(r *wire.Reader) {
+	d.ReadFrames(1, func(r *wire.Reader) {
 		name = r.String(maxName)
 		s = &Stream{groupLen: readInt(r), Lost: readMark(r), Modified: r.Uvarint(), bytes: Size(name, 0, 0)}
 		if n = readInt(r); name <= previous || s.groupLen > len(name) || n == 0 || n > maxLimits.Records {
 			r.Fail(wire.ErrValue)
 		}
 	})
-	for ; n > 0 && d.err == nil; n-- {
-		d.frame(func(r *wire.Reader) {
-			rec := &Record{Stamp: ReadStamp(r), Seq: r.Uvarint(), Kind: r.Byte(), Flags: r.Uvarint()}
-			rec.Data = append([]byte(nil), r.Bytes(maxFrame)...)
-			s.Records, s.bytes = append(s.Records, rec), s.bytes+rec.size()
-		})
-	}
+	d.ReadFrames(uint64(n), func(r *wire.Reader) {
+		rec := &Record{Stamp: ReadStamp(r), Seq: r.Uvarint(), Kind: r.Byte(), Flags: r.Uvarint()}
+		rec.Data = append([]byte(nil), r.Bytes(maxFrame)...)
+		s.Records, s.bytes = append(s.Records, rec), s.bytes+rec.size()
+	})
 	return name, s
 }
