@@ -108,11 +108,7 @@ func readCheckReply(r *wire.Reader) *CheckReply {
 	m.CheckHeader, m.Log, m.State = readCheck(r)
 	m.Asked, m.LogSum = readPosition(r), r.Uvarint()
 	for _, ids := range []*[]raft.NodeID{&m.SameLog, &m.SameState} {
-		n := r.Count(1)
-		if n > maxCheckVoters {
-			r.Fail(wire.ErrTooLong)
-		}
-		for ; n > 0 && r.Err() == nil; n-- {
+		for range r.CountUpTo(1, maxCheckVoters, "voters") {
 			*ids = append(*ids, raft.NodeID(r.String(maxHealthStringLen)))
 		}
 	}

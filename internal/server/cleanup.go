@@ -11,9 +11,7 @@ import (
 // releasing the keys' memory. Correctness does not depend on when that happens, so the
 // event loop does it in steps of one to three milliseconds, interleaved with other
 // work.
-const (
-	cleanupInterval = 5 * time.Millisecond
-)
+const cleanupInterval = 5 * time.Millisecond
 
 // needsCleanup reports whether a deletion has left deferred work. Deleted keys are not
 // compacted during a restore, which is about to discard them all.

@@ -199,11 +199,7 @@ func appendHealth(dst []byte, h Health) []byte {
 func DecodeHealth(b []byte) (Health, error) {
 	r := wire.NewReader(b)
 	h := Health{Healthy: r.Bool(), FailureTolerance: int(r.Uvarint())}
-	n := r.Count(12) // minimum encoded size of a server
-	if n > maxHealthServers {
-		r.Fail(wire.ErrTooLong)
-	}
-	for ; n > 0 && r.Err() == nil; n-- {
+	for range r.CountUpTo(12, maxHealthServers, "servers") { // 12 bytes is the minimum encoded size
 		readString := func() string { return r.String(maxHealthStringLen) }
 		h.Servers = append(h.Servers, ServerHealth{
 			ID: raft.NodeID(readString()), Name: readString(), Address: readString(), Gossip: readString(), Version: readString(),

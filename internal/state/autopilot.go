@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -126,9 +127,7 @@ func (a *Autopilot) apply(index uint64, c autopilotCommand) (ok bool) {
 	if c.cas && c.index != a.ModifyIndex {
 		return false
 	}
-	if a.CreateIndex == 0 {
-		a.CreateIndex = index
-	}
+	a.CreateIndex = cmp.Or(a.CreateIndex, index)
 	a.Config, a.ModifyIndex = c.config, index
 	return true
 }

@@ -192,10 +192,7 @@ func (b *batch) restore(index uint64, c restoreCommand) (err error) {
 	// its sessions, because the restored sessions depend on the restored catalog.
 	b.catalogTxn().TakeLosses()
 	b.kvTxn().Replace(index, saved.KV)
-	if a := saved.Autopilot; a.ModifyIndex > 0 && a.Config != b.autopilot.Config {
-		b.autopilot.apply(index, autopilotCommand{config: a.Config})
-	}
-	b.restored = true
+	b.finishRestore(index, index, saved) // this protocol does not raise the indexes
 	return nil
 }
 

@@ -46,13 +46,9 @@ func TxnCommand(ops []Operation) []byte {
 // validate the operations.
 func DecodeTxn(b []byte) ([]Operation, error) {
 	r := wire.NewReader(b)
-	// An encoded operation takes at least 4 bytes.
-	n := r.Count(4)
-	if n > MaxOperations {
-		r.Fail(fmt.Errorf("%w: %d operations, limit is %d", wire.ErrTooLong, n, MaxOperations))
-	}
 	var ops []Operation
-	for i := 0; i < n && r.Err() == nil; i++ {
+	// An encoded operation takes at least 4 bytes.
+	for range r.CountUpTo(4, MaxOperations, "operations") {
 		ops = append(ops, decodeOperation(r))
 	}
 	if err := r.Close(); err != nil {
@@ -111,16 +107,12 @@ func DecodeOutcome(b []byte) (Outcome, error) {
 	var out Outcome
 	r := wire.NewReader(b)
 	// An encoded error takes at least 2 bytes.
-	n := r.Count(2)
-	if n > MaxOperations {
-		r.Fail(wire.ErrTooLong)
-	}
-	for i := 0; i < n && r.Err() == nil; i++ {
+	for range r.CountUpTo(2, MaxOperations, "errors") {
 		e := OpError{Op: int(min(r.Uvarint(), MaxOperations)), What: r.String(MaxErrText)}
 		out.Errors = append(out.Errors, e)
 	}
 	// An encoded result takes at least 8 bytes.
-	n = r.Count(8)
+	n := r.Count(8)
 	for i := 0; i < n && r.Err() == nil; i++ {
 		switch target := r.Byte(); target {
 		case targetKey:
