@@ -151,15 +151,15 @@ func Start(opts Options) (_ *Agent, err error) {
 	if err = a.prepare(); err != nil {
 		return nil, err
 	}
-	ls, err := a.listen()
-	if err != nil {
-		return nil, err
-	}
+	ls := new(listeners)
 	defer func() {
 		if err != nil {
 			ls.close()
 		}
 	}()
+	if err = ls.open(a); err != nil {
+		return nil, err
+	}
 	if err = a.build(ctx, ls); err != nil {
 		return nil, err
 	}

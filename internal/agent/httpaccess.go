@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strings"
 
 	"praetor/internal/agent/config"
@@ -72,14 +73,10 @@ func (h httpAccess) allowsWrite(r *http.Request) bool {
 	if len(h.cfg.AllowWriteFrom) == 0 {
 		return true
 	}
-	for _, p := range h.cfg.AllowWriteFrom {
-		for _, a := range sourceAddrs(r.RemoteAddr) {
-			if p.Contains(a) {
-				return true
-			}
-		}
-	}
-	return false
+	sources := sourceAddrs(r.RemoteAddr)
+	return slices.ContainsFunc(h.cfg.AllowWriteFrom, func(p netip.Prefix) bool {
+		return slices.ContainsFunc(sources, p.Contains)
+	})
 }
 
 // sourceAddrs returns the addresses that a request is treated as coming from: the

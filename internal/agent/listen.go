@@ -40,17 +40,7 @@ type dnsSockets struct {
 	udp net.PacketConn
 }
 
-func (a *Agent) listen() (*listeners, error) {
-	ls := &listeners{}
-	if err := ls.open(a); err != nil {
-		ls.close()
-		return nil, err
-	}
-	return ls, nil
-}
-
 func (ls *listeners) open(a *Agent) (err error) {
-	bindAddr := func(port int) netip.AddrPort { return netip.AddrPortFrom(a.cfg.Addresses.Bind, uint16(port)) }
 	gossipAddr := func(ip netip.Addr, port int) netip.AddrPort {
 		return netip.AddrPortFrom(cmp.Or(ip, a.cfg.Addresses.Bind), uint16(port))
 	}
@@ -69,7 +59,7 @@ func (ls *listeners) open(a *Agent) (err error) {
 		}
 	}
 	if a.cfg.Server.Enabled {
-		addr := bindAddr(a.cfg.Ports.Server)
+		addr := netip.AddrPortFrom(a.cfg.Addresses.Bind, uint16(a.cfg.Ports.Server))
 		if ls.server, err = a.opts.Network.Listen("tcp", addr.String()); err != nil {
 			return listenError("server", addr, "-server-port", err)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"praetor/internal/apitypes"
 	"praetor/internal/diagnosis"
+	"praetor/internal/lib/slowlock"
 )
 
 // clusterView returns what this agent knows about the servers.
@@ -37,12 +38,7 @@ const (
 // logs the refusals of a server that has a leader. It runs until ctx is canceled.
 func (a *serverAgent) reportQuorum(ctx context.Context) {
 	lastLed, logged, refusal := time.Now(), "", ""
-	for tick := time.Tick(time.Second); ; {
-		select {
-		case <-tick:
-		case <-ctx.Done():
-			return
-		}
+	for slowlock.Sleep(ctx, time.Second) {
 		st, outage := a.driver.core.Status(), time.Since(lastLed)
 		if st.Leader != "" && st.BlockedReason != "" && st.BlockedReason != refusal {
 			a.log.Error("cluster: " + st.BlockedReason)

@@ -1,6 +1,7 @@
 package telemetry
 
 import (
+	"cmp"
 	"os"
 	"runtime"
 	"strconv"
@@ -112,10 +113,7 @@ func (h *hostReader) cpus() []api.HostCPU {
 
 // info reads the hostname and operating system details.
 func (h *hostReader) info() api.HostInfo {
-	i := api.HostInfo{OS: runtime.GOOS, KernelArch: kernelArch[runtime.GOARCH]}
-	if i.KernelArch == "" {
-		i.KernelArch = runtime.GOARCH
-	}
+	i := api.HostInfo{OS: runtime.GOOS, KernelArch: cmp.Or(kernelArch[runtime.GOARCH], runtime.GOARCH)}
 	var err error
 	if i.Hostname, err = os.Hostname(); err != nil {
 		h.errs = append(h.errs, err.Error())
