@@ -37,7 +37,7 @@ func Diagnose(in Input) apitypes.ClusterStatus {
 		Quorum: in.Quorum(), Refusal: in.refusal(),
 		FailedNodes: []apitypes.Failure{}, UnhealthyNodes: []apitypes.Failure{}, Services: []apitypes.ServiceStatus{},
 		NoCatalog: in.Catalog == nil,
-		Filtered:  !in.mayReadAll(acl.Node) || !in.Caller.May(acl.Request{Resource: acl.Service, Access: acl.Read, Name: in.Service, Tree: in.Service == ""}),
+		Filtered:  !in.Caller.May(acl.AllNodes) || !in.Caller.May(acl.Request{Resource: acl.Service, Access: acl.Read, Name: in.Service, Tree: in.Service == ""}),
 	}
 	s.Stale = !s.Quorum.OK
 	if in.Caller.May(acl.Node.Read(in.Self)) {
@@ -51,10 +51,6 @@ func Diagnose(in Input) apitypes.ClusterStatus {
 	}
 	s.Level = level(s, in.Service != "")
 	return s
-}
-
-func (in *Input) mayReadAll(r acl.Resource) bool {
-	return in.Caller.May(acl.Request{Resource: r, Access: acl.Read, Tree: true})
 }
 
 // level rates a report. Maintenance is planned, so it does not count. Neither does the
@@ -172,7 +168,7 @@ func (in *Input) service(name string, failures []apitypes.Failure) apitypes.Serv
 
 // countInstances returns how many of a service's instances the caller may read.
 func (in *Input) countInstances(service string) (n int) {
-	if in.mayReadAll(acl.Node) && in.Caller.May(acl.Service.Read(service)) {
+	if in.Caller.May(acl.AllNodes) && in.Caller.May(acl.Service.Read(service)) {
 		return in.Catalog.CountInstances(service)
 	}
 	list, _ := in.Catalog.Instances(service, nil)

@@ -102,7 +102,7 @@ func (in *Input) Quorum() apitypes.Quorum {
 	case q.OK:
 	case in.Refusal != "":
 		q.Advice = in.refusal()
-	case in.Waiting != "" && in.mayReadAll(acl.Node): // it may name servers
+	case in.Waiting != "" && in.Caller.May(acl.AllNodes): // it may name servers
 		q.Advice = in.Waiting
 	}
 	return q
@@ -111,7 +111,7 @@ func (in *Input) Quorum() apitypes.Quorum {
 // refusal returns in.Refusal. That names members and files, so a caller who may not read all
 // nodes learns only which guard it comes from.
 func (in *Input) refusal() string {
-	if in.Refusal == "" || in.mayReadAll(acl.Node) {
+	if in.Refusal == "" || in.Caller.May(acl.AllNodes) {
 		return in.Refusal
 	}
 	g, _ := guard.Of(in.Refusal)
