@@ -6,7 +6,7 @@ func (t Tree[V]) WakeAll() { t.root.wakeAll() }
 
 func (n *node[V]) wakeAll() {
 	if n.leaf != nil {
-		fireAll(n.leaf.watch.Swap(replacedList))
+		n.leaf.markReplaced()
 	}
 	if w := n.watch.Swap(replacedWatch); w != nil && w != replacedWatch {
 		fireAll(&w.under)

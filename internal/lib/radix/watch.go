@@ -166,11 +166,7 @@ func (t *Txn[V]) NotifySome(limit int) (done bool) {
 
 // markReplaced marks the leaf as replaced and fires the waiters on its key.
 func (l *leaf[V]) markReplaced() {
-	if waiting := l.watch.Swap(replacedList); waiting != nil {
-		for _, r := range waiting.close() {
-			r.waiter.fire()
-		}
-	}
+	fireAll(l.watch.Swap(replacedList))
 }
 
 // markReplaced marks n as replaced and fires or moves its waiters.

@@ -20,16 +20,6 @@ func (m *Mutex) channel() chan struct{} {
 // Lock locks m, blocking until it is available.
 func (m *Mutex) Lock() { m.channel() <- struct{}{} }
 
-// TryLock locks m unless it is locked, and reports whether it did.
-func (m *Mutex) TryLock() bool {
-	select {
-	case m.channel() <- struct{}{}:
-		return true
-	default:
-		return false
-	}
-}
-
 // Unlock unlocks m. It panics if m is not locked.
 func (m *Mutex) Unlock() {
 	select {
