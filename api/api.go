@@ -108,9 +108,7 @@ type API struct {
 
 // New returns an API for the agent and the store in cfg.
 func New(cfg Config) *API {
-	if cfg.MaxWaiting == 0 {
-		cfg.MaxWaiting = DefaultMaxWaiting
-	}
+	cfg.MaxWaiting = cmp.Or(cfg.MaxWaiting, DefaultMaxWaiting)
 	cfg.MaxValue = cmp.Or(cfg.MaxValue, kv.DefaultMaxValue)
 	cfg.MaxTxn = cmp.Or(cfg.MaxTxn, defaultMaxTxnBytes)
 	if cfg.Jitter == nil {
@@ -123,9 +121,7 @@ func New(cfg Config) *API {
 		cfg.Now = time.Now
 	}
 	cfg.SessionTTLMin = cmp.Or(cfg.SessionTTLMin, defaultSessionTTLMin)
-	if cfg.Context == nil {
-		cfg.Context = context.Background()
-	}
+	cfg.Context = cmp.Or(cfg.Context, context.Background())
 	if cfg.Seed == nil {
 		cfg.Seed = entropy.Source{}.Seed
 	}

@@ -14,6 +14,7 @@
 package ui
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"embed"
 	"encoding/hex"
@@ -55,9 +56,7 @@ type pageHandler struct {
 // New returns a handler that serves the UI and passes all other requests to next,
 // except for cross-site writes, which it rejects.
 func New(cfg Config, next http.Handler) http.Handler {
-	if cfg.Path == "" {
-		cfg.Path = DefaultPath
-	}
+	cfg.Path = cmp.Or(cfg.Path, DefaultPath)
 	if !cfg.On {
 		return disabledHandler{csrfGuard{cfg, next}}
 	}
@@ -113,9 +112,7 @@ func (p *pageHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // serveFile serves a file, or redirects to the index page if there is no such file: a
 // Consul UI path such as dc1/services/web becomes #/dc1/services/web.
 func (p *pageHandler) serveFile(w http.ResponseWriter, r *http.Request, name string) {
-	if name == "" {
-		name = "index.html"
-	}
+	name = cmp.Or(name, "index.html")
 	if _, err := fs.Stat(p.files, name); err != nil {
 		route := r.URL.EscapedPath()[len(p.cfg.Path):]
 		redirect(w, http.StatusFound, "./"+strings.Repeat("../", strings.Count(route, "/"))+"#/"+route)

@@ -17,9 +17,7 @@ type Credential struct {
 	Origin string // the setting that supplied it, for errors; "" if it came with the request
 }
 
-const (
-	headerToken = "X-Consul-Token"
-)
+const headerToken = "X-Consul-Token"
 
 // CredentialOf returns a request's token from the ?token parameter, the X-Consul-Token
 // header or the Authorization header, in that order of precedence.

@@ -2,6 +2,7 @@ package acl
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 )
 
@@ -131,10 +132,7 @@ func (t *txn) putReplacing(r Row, note func(name, what string)) {
 // know which token was the bootstrap token, so the current bootstrap and its token are
 // retained.
 func (t *txn) keepBootstrap(index uint64, current *State, note func(name, what string)) {
-	t.Header = Header{Bootstrap: current.Bootstrap, First: current.First}
-	if t.Bootstrap == 0 {
-		t.Bootstrap = index
-	}
+	t.Header = Header{Bootstrap: cmp.Or(current.Bootstrap, index), First: current.First}
 	bootstrapToken := Get[*Token](current, current.First, nil)
 	if bootstrapToken == nil {
 		return

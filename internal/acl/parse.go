@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -109,10 +110,8 @@ func suggest(word string) string {
 			words = append(words, string(r)+"_prefix")
 		}
 	}
-	if hint := spelling.DidYouMean(word, words, strings.ToLower); hint != "" {
-		return hint
-	}
-	return ": expected acl, agent, event, key, keyring, node, operator, query, service or session"
+	hint := spelling.DidYouMean(word, words, strings.ToLower)
+	return cmp.Or(hint, ": expected acl, agent, event, key, keyring, node, operator, query, service or session")
 }
 
 // ParseRequest builds a Request from user input, such as "key", "write", "app/x".

@@ -182,10 +182,7 @@ func (d decodeTarget) unknownFieldError(name string) error {
 	maps.DeleteFunc(known, func(_ string, supported bool) bool { return !supported })
 	names := slices.Sorted(maps.Keys(known))
 	hint := spelling.DidYouMean(FoldName(name), names, FoldName)
-	if hint == "" {
-		hint = ": expected " + strings.Join(names, ", ")
-	}
-	return fmt.Errorf("unknown field %.40q%s", name, hint)
+	return fmt.Errorf("unknown field %.40q%s", name, cmp.Or(hint, ": expected "+strings.Join(names, ", ")))
 }
 
 // FoldName returns the case-folded form of a field name, without underscores. It is the
