@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net/http"
 	"net/netip"
 	"os"
 	"os/signal"
@@ -17,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"praetor/api/client"
 	"praetor/internal/agent"
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/telemetry"
@@ -71,24 +73,23 @@ func runAgent(ctx context.Context, args []string, s streams) int {
 	// Disable reapOrphans. It waits for any child process, so a watch that called it
 	// could consume the exit status of a script check.
 	adoptsOrphans = false
-	apiPipe := newPipeListener()
-	watches := &watchManager{log: log, clientConfig: apiPipe.clientConfig()}
-	defer watches.update(nil)
+	watches := &watchManager{log: log}
+	defer watches.update(nil, nil)
 	var initialWatches sync.Once
 	files.activeTLS.Store(new(cfg.TLS))
 	a, err := agent.Start(agent.Options{
-		Config: cfg, Version: buildVersion, Log: log, Listener: apiPipe,
+		Config: cfg, Version: buildVersion, Log: log,
 		Reload: func() (*config.Config, []string, error) {
 			if err := reopen(); err != nil {
 				log.Warn("agent: cannot reopen the log file; still writing to the old one", "error", err)
 			}
 			return files.load()
 		},
-		OnReload: func(next *config.Config) {
+		OnReload: func(a *agent.Agent, next *config.Config) {
 			initialWatches.Do(func() {}) // keep the startup watches from replacing the reloaded ones
 			level.Set(next.Log.Level)
 			files.activeTLS.Store(new(next.TLS))
-			watches.update(next.Watches)
+			watches.update(a, next.Watches)
 		},
 	})
 	if err != nil {
@@ -106,15 +107,18 @@ func runAgent(ctx context.Context, args []string, s streams) int {
 	// join: when a whole cluster starts, each server would otherwise wait for the
 	// others until systemd kills it.
 	notifier.notify(log, systemdReady)
-	initialWatches.Do(func() { watches.update(cfg.Watches) })
+	initialWatches.Do(func() { watches.update(a, cfg.Watches) })
 	for _, sink := range statsdSinks(cfg.Telemetry, cfg.Node.Name) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		clientConfig := apiPipe.clientConfig()
-		clientConfig.Token = a.InternalToken()
-		go sink.run(ctx, clientConfig, time.Tick(statsdInterval), log)
+		go sink.run(ctx, ownClient(a, a.InternalToken()), time.Tick(statsdInterval), log)
 	}
 	return supervise(ctx, cfg, files, a, notifier, log, signals, s.stderr)
+}
+
+// ownClient returns the configuration of a client that reads from the agent in this process.
+func ownClient(a *agent.Agent, token string) client.Config {
+	return client.Config{Address: "localhost", Token: token, HTTPClient: &http.Client{Transport: a}}
 }
 
 // supervise waits for a signal or for the agent to exit on its own, and returns the

@@ -16,15 +16,15 @@ import (
 	"sync"
 
 	"praetor/api/client"
+	"praetor/internal/agent"
 	"praetor/internal/agent/config"
 	"praetor/internal/lib/redact"
 )
 
 // watchManager runs the watches in an agent's configuration. Like the watch command,
-// they query the agent over HTTP.
+// they use the agent's HTTP API.
 type watchManager struct {
-	log          *slog.Logger
-	clientConfig client.Config // for connecting to the agent's API
+	log *slog.Logger
 
 	mu      sync.Mutex
 	running []runningWatch
@@ -39,7 +39,7 @@ type runningWatch struct {
 // update starts and stops watches so that exactly those in list are running. Unchanged
 // watches keep running, because restarting one would call its handler again and replay
 // old events.
-func (w *watchManager) update(list []config.Watch) {
+func (w *watchManager) update(a *agent.Agent, list []config.Watch) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	obsolete := w.running
@@ -65,17 +65,17 @@ func (w *watchManager) update(list []config.Watch) {
 		w.running = append(w.running, r)
 		go func() {
 			defer close(r.done)
-			w.watch(ctx, def)
+			w.watch(ctx, a, def)
 		}()
 	}
 }
 
 // watch runs one watch until ctx is done. If the handler fails, it still runs again on
 // the next change.
-func (w *watchManager) watch(ctx context.Context, def config.Watch) {
+func (w *watchManager) watch(ctx context.Context, a *agent.Agent, def config.Watch) {
 	log := w.log.With("type", def.Type)
-	clientConfig := w.clientConfig
-	clientConfig.Token, clientConfig.Datacenter, clientConfig.Stale = def.Token, def.Datacenter, def.Stale
+	clientConfig := ownClient(a, def.Token)
+	clientConfig.Datacenter, clientConfig.Stale = def.Datacenter, def.Stale
 	o := watchOptions{
 		kind: def.Type, key: def.Key, prefix: def.Prefix, service: def.Service, tags: def.Tags, state: def.State,
 		event: def.Event, passingOnly: def.PassingOnly, shell: def.Shell != "", filter: def.Filter,

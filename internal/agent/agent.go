@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"sync"
@@ -41,10 +40,7 @@ type Options struct {
 	// OnReload, if not nil, is called with the effective configuration after each
 	// accepted reload. It applies settings that the agent does not own, such as the log
 	// level.
-	OnReload func(*config.Config)
-	// Listener, if not nil, is an additional listener for the HTTP API, for the process's
-	// own watches and statsd reports. No endpoint is blocked on it.
-	Listener net.Listener
+	OnReload func(*Agent, *config.Config)
 
 	// The remaining fields replace the environment, so that tests can run an unmodified
 	// agent under injected faults. Zero values select the real system.
@@ -84,6 +80,7 @@ type Agent struct {
 	cluster transport.Cluster
 	lookups *lookup.Cache // DNS lookups in any datacenter
 	routes  *api.API      // serves user requests
+	own     http.Handler  // see RoundTrip
 	fatal   chan error    // receives the error that stops the agent
 
 	tokens   *access.Tokens

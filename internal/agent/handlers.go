@@ -1,6 +1,9 @@
 package agent
 
 import (
+	"bytes"
+	"io"
+	"math"
 	"net/http"
 	"slices"
 	"time"
@@ -9,6 +12,7 @@ import (
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/lookup"
 	"praetor/internal/agent/transport"
+	"praetor/internal/lib/inprocess"
 	"praetor/ui"
 )
 
@@ -32,6 +36,18 @@ func (a *Agent) userHandler(cfg config.HTTP) http.Handler {
 			return api.TranslateAddresses(a.cfg.Node.Datacenter, h)
 		}),
 	}, a.routes)
+}
+
+// RoundTrip serves a read for the process's own watches and statsd reports, which need no
+// port or certificate. No endpoint is blocked for them.
+func (a *Agent) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Body = http.NoBody
+	resp, err := inprocess.Do(r.Context(), a.own, r, math.MaxInt32)
+	if err != nil {
+		return nil, err
+	}
+	return &http.Response{StatusCode: resp.Status, Header: resp.Header, Body: io.NopCloser(bytes.NewReader(resp.Body)), Request: r}, nil
 }
 
 // serverPortHandler returns the handler for the requests of other agents. The port has

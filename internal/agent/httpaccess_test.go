@@ -130,8 +130,8 @@ func TestAPIEnforcesConfiguredLimits(t *testing.T) {
 	<-statuses
 }
 
-// The process reads its metrics for statsd through its own listener.
-func TestOwnListenerIgnoresBlockedEndpoints(t *testing.T) {
+// The process reads its metrics for statsd through RoundTrip.
+func TestOwnRequestsIgnoreBlockedEndpoints(t *testing.T) {
 	prefix, err := testAddrPrefix()
 	if err != nil {
 		t.Fatal(err)
@@ -142,19 +142,18 @@ func TestOwnListenerIgnoresBlockedEndpoints(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg.HTTP.BlockedEndpoints = []string{"/v1/agent/metrics"}
-	own := httptest.NewUnstartedServer(nil).Listener
-	a, err := Start(Options{Config: cfg, Log: slog.New(slog.DiscardHandler), Listener: own})
+	a, err := Start(Options{Config: cfg, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer a.Stop()
-	for addr, want := range map[string]int{own.Addr().String(): http.StatusOK, ip + ":8500": http.StatusForbidden} {
-		resp, err := http.Get("http://" + addr + "/v1/agent/metrics")
+	for transport, want := range map[http.RoundTripper]int{a: http.StatusOK, http.DefaultTransport: http.StatusForbidden} {
+		resp, err := (&http.Client{Transport: transport}).Get("http://" + ip + ":8500/v1/agent/metrics")
 		if err != nil {
 			t.Fatal(err)
 		}
 		if resp.Body.Close(); resp.StatusCode != want {
-			t.Errorf("%s: got %s, want %d", addr, resp.Status, want)
+			t.Errorf("%T: got %d, want %d", transport, resp.StatusCode, want)
 		}
 	}
 }

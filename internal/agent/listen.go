@@ -98,9 +98,6 @@ func (ls *listeners) openHTTP(a *Agent) error {
 		}
 		ls.http = append(ls.http, limit.PerClient(l, a.connsPerClient, slots, a.log.Warn))
 	}
-	if a.opts.Listener != nil {
-		ls.http = append(ls.http, a.opts.Listener)
-	}
 	return nil
 }
 
@@ -151,12 +148,12 @@ func (ls *listeners) close() {
 }
 
 func (a *Agent) serveHTTP(ctx context.Context, ls *listeners) {
+	unblocked := a.cfg.HTTP
+	unblocked.BlockedEndpoints = nil
+	a.own = a.userHandler(unblocked)
+	h := a.userHandler(a.cfg.HTTP)
 	for _, l := range ls.http {
-		cfg := a.cfg.HTTP
-		if l == a.opts.Listener {
-			cfg.BlockedEndpoints = nil
-		}
-		s := api.NewServer(ctx, a.userHandler(cfg))
+		s := api.NewServer(ctx, h)
 		s.MaxHeaderBytes = a.cfg.HTTP.MaxHeaderBytes
 		s.ErrorLog = a.trust.ErrorLog()
 		a.http = append(a.http, s)

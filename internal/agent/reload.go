@@ -122,7 +122,7 @@ func (a *Agent) applyConfig(ctx context.Context, next *config.Config) (definitio
 	errs = append(errs, a.services.SetDiscardOutput(ctx, next.Checks.DiscardOutput))
 	definitionErrs, err = a.services.ReloadDefinitions(ctx, a.catalogNode(), next.Definitions.Services, next.Definitions.Checks)
 	if a.opts.OnReload != nil {
-		a.opts.OnReload(next)
+		a.opts.OnReload(a, next)
 	}
 	return definitionErrs, errors.Join(append(errs, err)...)
 }

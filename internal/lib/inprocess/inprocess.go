@@ -1,6 +1,6 @@
 // Package inprocess runs an HTTP handler without a connection. It is the only way in which
-// the agent sends a request to itself: for the web UI's stream, for the caches, and for
-// requests that combine the responses of other agents.
+// the agent sends a request to itself: for the web UI's stream, for the caches, for watches,
+// and for requests that combine the responses of other agents.
 package inprocess
 
 import (
