@@ -151,6 +151,14 @@ func (m *member) probeOverdue(now time.Duration) bool {
 	return m.silentSince.set && now-m.silentSince.at >= probeInterval+min(m.rtt, probeInterval)
 }
 
+// forgetOldSilence discards the evidence of probes that failed long ago. The server may have
+// restarted since, and every request that moves to it would otherwise take it for dead.
+func (m *member) forgetOldSilence(now time.Duration) {
+	if !m.probing && now-m.probeSentAt.at > blockingProbeInterval {
+		m.silentSince = optionalTime{}
+	}
+}
+
 // probe adds m to e.Probe, unless m was probed within the interval.
 func (m *member) probe(now, interval time.Duration, e *Effects) {
 	if m.probing || m.probeSentAt.set && now-m.probeSentAt.at < interval {

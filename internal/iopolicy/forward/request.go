@@ -11,7 +11,7 @@ const (
 	probeInterval = 200 * time.Millisecond // time between probes of one server
 	probeValidity = time.Second            // how long a successful probe counts as evidence that a server is up
 	checkInterval = 50 * time.Millisecond  // time between ticks of a request
-	redialPause   = 200 * time.Millisecond // pause after a round in which no server was reachable
+	maxBackoff    = time.Second            // longest pause before a busy server is tried again
 
 	// Blocking queries are expected to wait, and there may be thousands of them.
 	blockingProbeInterval = 2 * time.Second
@@ -27,7 +27,11 @@ const (
 
 	recentElectionWindow   = 15 * time.Second       // outlasts any connection to a dead server
 	leaderPropagationDelay = 250 * time.Millisecond // time for all servers to learn of a new leader
-	maxAbandons            = 4                      // maximum abandoned attempts per request
+
+	// An attempt that lasts settleTime has ended the previous trouble; see Request.restart.
+	settleTime  = time.Second
+	maxRestarts = 4 // per request, not counting those within the wait time of a blocking query
+	maxLosses   = 6 // per trouble, in case the read itself is what breaks the attempts
 )
 
 // Options describes a request.
@@ -35,7 +39,7 @@ type Options struct {
 	Read       bool          // the request has no side effects and may be resent
 	Stream     bool          // the body can be sent only once
 	Redial     bool          // also wait up to LeaderWait while no server is reachable
-	LeaderWait time.Duration // how long to wait while no server has a leader
+	LeaderWait time.Duration // how long one trouble may last, such as the lack of a leader
 	Wait       time.Duration // wait time of a blocking query; otherwise 0
 	Timeout    time.Duration // total for all attempts, in addition to Wait; 0 means none
 }
@@ -49,6 +53,7 @@ const (
 	Responded                        // the server responded
 	RespondedLeaderless              // the server responded (to a stale read, say) but has no leader
 	Rejected                         // the server has no leader and did nothing; see Effects.MayReject
+	Shed                             // the server is overloaded and did nothing
 	NotSent                          // the server definitely did not receive the request
 	Lost                             // the server may have received the request
 	Canceled                         // the caller gave up
@@ -62,6 +67,7 @@ const (
 	Unreachable Failure = iota + 1 // no server could be reached
 	NoLeader                       // no server that was reached had a leader
 	Unknown                        // a server may have received the request
+	Overloaded                     // the servers kept shedding the request
 )
 
 // Effects is what the driver must do after a step.
@@ -76,22 +82,33 @@ type Effects struct {
 
 // Request is the state of one forwarded request.
 type Request struct {
-	pool            *Pool
-	opts            Options
-	deadline        optionalTime
-	leaderWaitUntil time.Duration
+	pool     *Pool
+	opts     Options
+	deadline optionalTime
+	waitEnds time.Duration // when a blocking query is due to return
+	restarts int
 
-	server     *member       // target of the current attempt, or nil
-	sentAt     time.Duration // when that attempt started
-	tried      []*member     // servers tried in this round
-	rejectedAt optionalTime  // when a server last rejected the request
-	abandons   int
+	server *member       // target of the current attempt, or nil
+	sentAt time.Duration // when that attempt started
+	trouble
+}
+
+// A trouble is one period in which a request seeks a working server. It holds all retry
+// budgets, so a blocking query meets each failure as well prepared as a new request.
+type trouble struct {
+	began  time.Duration
+	tried  []*member // servers tried in this round
+	losses int
+
+	// If set, the request may go only to a server that has responded to a probe since.
+	heldAt optionalTime
+	cause  Failure // why it is held: NoLeader or Unreachable
 }
 
 // NewRequest returns a request to a server of the pool. A Tick starts it.
 func (p *Pool) NewRequest(now time.Duration, o Options) Request {
 	deadline := optionalTime{now + o.Timeout + o.Wait, o.Timeout > 0}
-	return Request{pool: p, opts: o, deadline: deadline, leaderWaitUntil: now + o.LeaderWait}
+	return Request{pool: p, opts: o, deadline: deadline, waitEnds: now + o.Wait, trouble: trouble{began: now}}
 }
 
 // Step advances the request.
@@ -118,10 +135,33 @@ func (r *Request) RestartTimeout(now time.Duration) {
 
 func (r *Request) expired(now time.Duration) bool { return r.deadline.set && now >= r.deadline.at }
 
+// mayWait reports whether the current trouble has time left.
+func (r *Request) mayWait(now time.Duration) bool {
+	return now < r.began+r.opts.LeaderWait && !r.expired(now)
+}
+
+// restart begins a new trouble, unless the request has had too many. It reports whether
+// it did.
+func (r *Request) restart(now time.Duration) bool {
+	if now >= r.waitEnds {
+		if r.restarts == maxRestarts {
+			return false
+		}
+		r.restarts++
+	}
+	r.trouble = trouble{began: now}
+	return true
+}
+
 // endAttempt records how an attempt ended, and starts another if that is safe.
 func (r *Request) endAttempt(now time.Duration, event Event, e *Effects) {
 	p, m := r.pool, r.server
 	r.server = nil
+	// Only a blocking query has a reason to wait long for a rejection.
+	interrupted := event == Lost || r.opts.Wait > 0 && (event == Rejected || event == Shed)
+	if interrupted && now-max(r.sentAt, r.began) >= settleTime {
+		r.restart(now)
+	}
 	switch event {
 	case Responded:
 		p.recordResponse(m)
@@ -136,7 +176,18 @@ func (r *Request) endAttempt(now time.Duration, event Event, e *Effects) {
 	case Rejected:
 		p.recordResponse(m)
 		m.leaderlessSince.setIfUnset(now)
-		r.rejectedAt, e.Wake = optionalTime{now, true}, now+checkInterval
+		r.heldAt, r.cause, e.Wake = optionalTime{now, true}, NoLeader, now+checkInterval
+	case Shed:
+		p.recordResponse(m)
+		p.reorder(m, demote)
+		if !r.mayWait(now) {
+			e.Fail = Overloaded
+			return
+		}
+		// The pause doubles the age of the trouble, so requests that began at different
+		// times drift apart.
+		r.trouble = trouble{began: r.began, losses: r.losses}
+		e.Wake = now + min(max(now-r.began, checkInterval), maxBackoff)
 	case Canceled:
 		if m.probeOverdue(now) {
 			p.reorder(m, demote)
@@ -146,9 +197,11 @@ func (r *Request) endAttempt(now time.Duration, event Event, e *Effects) {
 	case NotSent, Lost:
 		p.reorder(m, demote)
 		r.tried = append(r.tried, m)
-		if event == Lost && !r.mayResend(now) {
-			e.Fail = Unknown
-			return
+		if event == Lost {
+			if r.losses++; !r.mayResend(now) {
+				e.Fail = Unknown
+				return
+			}
 		}
 		r.dispatch(now, e)
 	}
@@ -160,7 +213,13 @@ func (r *Request) mayResend(now time.Duration) bool {
 	if !r.opts.Read {
 		return false
 	}
-	return !r.opts.Stream && !r.expired(now) && r.firstUntried() != nil
+	return !r.opts.Stream && !r.expired(now) && r.losses < maxLosses && (r.firstUntried() != nil || r.mayRedial(now))
+}
+
+// mayRedial reports whether the request waits for a server to become reachable. A blocking
+// query that has lost its server always does, because that server may be restarting.
+func (r *Request) mayRedial(now time.Duration) bool {
+	return (r.opts.Redial || r.opts.Wait > 0 && r.losses > 0) && r.mayWait(now)
 }
 
 func (r *Request) firstUntried() *member {
@@ -175,32 +234,44 @@ func (r *Request) firstUntried() *member {
 // dispatch starts an attempt, schedules a later retry, or fails the request.
 func (r *Request) dispatch(now time.Duration, e *Effects) {
 	m := r.firstUntried()
-	canWait := now < r.leaderWaitUntil && !r.expired(now)
-	if r.rejectedAt.set {
+	if m == nil && !r.heldAt.set && r.mayRedial(now) {
+		r.heldAt, r.cause = optionalTime{now, true}, Unreachable
+	}
+	if r.heldAt.set {
 		// An election may be in progress, and the next server may be the dead leader. A
-		// write sent there would fail with an unknown outcome.
-		m = r.pool.findResponsive(now, r.rejectedAt.at, nil, true)
-		if !canWait {
-			e.Fail = NoLeader
+		// write sent there would fail with an unknown outcome. Probes are also cheaper
+		// than attempts, because all requests share them.
+		if !r.mayWait(now) {
+			e.Fail = r.cause
 			return
 		}
-		if m == nil || slices.Contains(r.tried, m) {
-			r.pool.probeAll(now, e)
-			r.tried, e.Wake = nil, now+checkInterval
+		if m = r.pool.findResponsive(now, r.heldAt.at, nil, r.cause == NoLeader); m == nil || slices.Contains(r.tried, m) {
+			r.hold(now, e)
 			return
 		}
 	}
-	switch {
-	case m != nil && !r.expired(now):
-		r.server, r.sentAt = m, now
-		e.Send, e.MayReject, e.Wake = m.Addr, !r.opts.Stream && len(r.pool.members) > 1, now+probeAfter
-		if r.opts.Wait > 0 {
-			e.Wake = now + blockingProbeInterval
-		}
-	case canWait && r.opts.Redial:
-		r.tried, e.Wake = nil, now+redialPause
-	default:
+	if m == nil || r.expired(now) {
 		e.Fail = Unreachable
+		return
+	}
+	m.forgetOldSilence(now)
+	r.server, r.sentAt = m, now
+	e.Send, e.MayReject, e.Wake = m.Addr, !r.opts.Stream && len(r.pool.members) > 1, now+probeAfter
+	if r.opts.Wait > 0 {
+		e.Wake = now + blockingProbeInterval
+	}
+}
+
+// hold waits for probes to find a server. If attempts have failed since the last probes,
+// it waits for new ones.
+func (r *Request) hold(now time.Duration, e *Effects) {
+	if r.tried != nil {
+		r.tried, r.heldAt.at = nil, now
+	}
+	r.pool.probeAll(now, e)
+	e.Wake = now + checkInterval
+	if r.opts.Wait > 0 {
+		e.Wake = now + probeInterval
 	}
 }
 
@@ -219,10 +290,8 @@ func (r *Request) monitorAttempt(now time.Duration, e *Effects) {
 		e.Abandon, e.Wake = true, 0
 	case hasOthers && (m.probeOverdue(now) || m.leaderlessSince.set):
 		p.probeAll(now, e)
-		if other := r.findReplacement(now); other != nil && r.abandons < maxAbandons {
+		if other := r.findReplacement(now); other != nil && r.restart(now) {
 			p.reorder(other, promote)
-			r.abandons++
-			r.tried, r.rejectedAt, r.leaderWaitUntil = nil, optionalTime{}, now+r.opts.LeaderWait
 			e.Abandon, e.Wake = true, 0
 		}
 	case hasOthers:

@@ -76,7 +76,7 @@ func simulateRequest(o Options, servers []fakeServer) (trace string, pool *Pool,
 				probeRepliesAt[now+ms+s.rtt] = append(probeRepliesAt[now+ms+s.rtt], serverNumber(a))
 			}
 		}
-		end := []string{"", "unreachable", "no leader", "unknown"}[e.Fail]
+		end := []string{"", "unreachable", "no leader", "unknown", "overloaded"}[e.Fail]
 		switch {
 		case e.Send.IsValid():
 			s := servers[serverNumber(e.Send)-1]
@@ -97,6 +97,8 @@ func simulateRequest(o Options, servers []fakeServer) (trace string, pool *Pool,
 
 func TestRetryAndFailoverPolicy(t *testing.T) {
 	write, read := Options{LeaderWait: 7 * time.Second}, Options{Read: true, LeaderWait: 7 * time.Second}
+	query := Options{Read: true, LeaderWait: 7 * time.Second, Wait: time.Minute}
+	lostSoon, lostLate := fakeServer{outcome: Lost, after: time.Second, leader: 1}, fakeServer{outcome: Lost, after: 9 * time.Second, leader: 1}
 	slow, distant := healthy, newlyElected
 	slow.after, distant.rtt = 15*time.Second, 300*ms
 	for _, c := range []struct {
@@ -112,7 +114,15 @@ func TestRetryAndFailoverPolicy(t *testing.T) {
 		{"rejected write skips a dead server", write, []fakeServer{leaderless, dead, healthy}, "1 3: ok at 100ms", "312"},
 		{"write waits for a leader, then fails", write, []fakeServer{leaderless, leaderless, dead}, "1: no leader at 7s", "123"},
 		{"no server reachable", write, []fakeServer{unreachable, unreachable}, "1 2: unreachable at 0s", "12"},
-		{"unreachable server is redialed", Options{Redial: true, LeaderWait: 300 * ms}, []fakeServer{unreachable}, "1 1 1: unreachable at 400ms", "1"},
+		{"unreachable server is only probed", Options{Redial: true, LeaderWait: 300 * ms}, []fakeServer{unreachable}, "1: unreachable at 300ms", "1"},
+		{"each redial needs a new probe", Options{Redial: true, LeaderWait: 500 * ms}, []fakeServer{{outcome: NotSent}}, "1 1 1 1: unreachable at 500ms", "1"},
+		{"old query waits for a leader", query, []fakeServer{lostLate, leaderless}, "1 2 1 2 1: waits", "12"},
+		{"old query returns to its first server", query, []fakeServer{lostLate, lostLate}, "1 2 1: waits", "12"},
+		{"old query waits for its only server", query, []fakeServer{lostLate}, "1 1 1: waits", "1"},
+		{"expired query gives up", Options{Read: true, Wait: time.Second}, []fakeServer{lostSoon, lostSoon}, "1 2 1 2 1: unknown at 5s", "21"},
+		{"read that breaks every attempt", query, []fakeServer{{outcome: Lost}}, "1 1 1 1 1 1: unknown at 1s", "1"},
+		{"shed write goes elsewhere", write, []fakeServer{{outcome: Shed}, healthy}, "1 2: ok at 100ms", "21"},
+		{"shed write backs off", Options{LeaderWait: 2 * time.Second}, []fakeServer{{outcome: Shed}}, "1 1 1 1 1 1 1 1: overloaded at 2.7s", "1"},
 		{"read abandons a dead server", read, []fakeServer{dead, dead, healthy}, "1 3: ok at 600ms", "321"},
 		{"stale read needs no leader", read, []fakeServer{dead, {outcome: RespondedLeaderless}}, "1 2: ok at 600ms", "21"},
 		{"blocking query abandons a dead server", Options{Read: true, Wait: time.Minute}, []fakeServer{dead, healthy}, "1 2: ok at 3s", "21"},
