@@ -2,11 +2,9 @@ package transport
 
 import (
 	"context"
-	"errors"
 	"hash/maphash"
 	"net"
 	"net/http"
-	"net/http/httptrace"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,10 +25,10 @@ import (
 // each.
 type protocols struct {
 	frames *mux.Client
-	http2  *http.Transport
+	http2  *streams
 	// uploads has its own connection. On a slow link, other requests would queue behind
 	// an upload, and its window updates behind their responses.
-	uploads  *http.Transport
+	uploads  *streams
 	backlogs sync.Map // of *backlog, by server address
 
 	credentials   trust.Credentials // used to open the connections
@@ -114,41 +112,23 @@ func (p *protocols) drain(ctx context.Context) {
 	}
 }
 
-// Limits of an HTTP/2 connection.
-const (
-	pingAfter    = 5 * time.Second // send a PING after this much idle time
-	pingTimeout  = time.Hour       // in effect none; see liveConn
-	maxUnread    = 1 << 20         // response bytes buffered until the client reads them
-	maxFrameSize = 32 << 10        // requests take turns on the connection, one frame each
-)
-
 // newProtocols returns transports for reaching any server. The mux connections are
 // closed when ctx is done.
 func newProtocols(ctx context.Context, d Dialer, c trust.Credentials) *protocols {
-	ctx, cancel := context.WithCancel(ctx)
-	var http2 http.Protocols
-	http2.SetUnencryptedHTTP2(true)
+	framesCtx, cancel := context.WithCancel(ctx)
 	p := &protocols{credentials: c, closeFrames: cancel}
 	dial := func(ctx context.Context, protocol byte, addr string) (patientConn, error) {
 		b := p.backlogOf(addr)
 		conn, err := d.dial(ctx, protocol, addr, dialTimeout+b.remaining())
 		return patientConn{conn, b}, err
 	}
-	newHTTP2 := func(uploads bool) *http.Transport {
-		return &http.Transport{
-			Protocols:          &http2,
-			DisableCompression: true, // only the original client may request it
-			HTTP2: &http.HTTP2Config{
-				SendPingTimeout: pingAfter, PingTimeout: pingTimeout,
-				MaxReceiveBufferPerStream: maxUnread, MaxReadFrameSize: maxFrameSize,
-			},
-			DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
-				conn, err := dial(ctx, portHTTP, addr)
-				return liveConn{conn, uploads}, err
-			},
-		}
+	newHTTP2 := func(uploads bool) *streams {
+		return newStreams(ctx, func(ctx context.Context, addr string) (net.Conn, error) {
+			conn, err := dial(ctx, portHTTP, addr)
+			return liveConn{conn, uploads}, err
+		})
 	}
-	p.frames = mux.NewClient(ctx, func(ctx context.Context, addr string) (net.Conn, error) { return dial(ctx, portMux, addr) })
+	p.frames = mux.NewClient(framesCtx, func(ctx context.Context, addr string) (net.Conn, error) { return dial(ctx, portMux, addr) })
 	p.http2, p.uploads = newHTTP2(false), newHTTP2(true)
 	p.uploads.IdleConnTimeout = time.Minute // a server's connections are limited
 	return p
@@ -159,20 +139,14 @@ func (p *protocols) backlogOf(addr string) *backlog {
 	return b.(*backlog)
 }
 
-// sendHTTP2 sends a request over HTTP/2. If the request is canceled before it has a
-// connection, the error is a dial error.
 func (p *protocols) sendHTTP2(req *http.Request) (*http.Response, error) {
-	var connected atomic.Bool
-	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
 	t := p.http2
 	if isStream(req) {
 		t = p.uploads
 	}
-	resp, err := t.RoundTrip(req.WithContext(httptrace.WithClientTrace(req.Context(), trace)))
+	resp, err := t.RoundTrip(req)
 	if err == nil {
 		resp.Body = download{resp.Body, p.backlogOf(req.URL.Host)}
-	} else if errors.Is(err, context.Canceled) && !connected.Load() {
-		err = dialError(err)
 	}
 	return resp, err
 }
