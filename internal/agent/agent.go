@@ -284,14 +284,15 @@ func (a *Agent) Leave(ctx context.Context) error {
 	return a.lan.Leave(ctx)
 }
 
-// stopTimeout is how long Stop waits for requests to finish.
-const stopTimeout = 3 * time.Second
+// stopTimeout is how long each step of Stop waits for requests to finish.
+const stopTimeout = 2 * time.Second
 
 // Stop shuts the agent down. Every acknowledged write is already on disk.
 //
-// The agent first stops accepting connections, so that clients switch to another agent.
-// If it is the leader, it then transfers leadership, so that in-flight writes can
-// succeed. Finally it stops everything else.
+// The agent first stops accepting users' connections, so that they switch to another
+// agent. A server then transfers leadership, if it is the leader, and sends the client
+// agents to other servers, so that in-flight writes can succeed. Finally the agent stops
+// everything else.
 func (a *Agent) Stop() { a.stop(stopTimeout) }
 
 // Abort stops the agent without waiting for requests or for a new leader. To
@@ -299,14 +300,18 @@ func (a *Agent) Stop() { a.stop(stopTimeout) }
 func (a *Agent) Abort() { a.stop(0) }
 
 func (a *Agent) stop(timeout time.Duration) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
 	for _, s := range a.http {
-		go s.Shutdown(ctx)
+		go s.Shutdown(context.Background())
 	}
 	if a.server != nil {
-		a.server.driver.prepareShutdown(ctx)
+		for _, step := range []func(context.Context){a.server.driver.prepareShutdown, a.server.port.Drain} {
+			ctx, cancel := context.WithTimeout(context.Background(), timeout)
+			step(ctx)
+			cancel()
+		}
 	}
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
 	a.cancel(loop.ErrStopped)
 	for _, s := range a.http {
 		if s.Shutdown(ctx) != nil {

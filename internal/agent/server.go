@@ -28,6 +28,7 @@ import (
 type serverAgent struct {
 	*Agent
 	driver      *driver
+	port        *transport.Port
 	federation  *federation.Federation
 	wal         *wal.WAL // nil if the state is kept only in memory
 	lookupStore *lookup.Store
@@ -77,10 +78,10 @@ func (a *serverAgent) serveServerPort(ctx context.Context, l net.Listener) {
 		a.spawn(func() { a.initAutopilot(ctx) })
 	}
 	conns := limit.SystemFiles().ServerPortConns(transport.MaxAgentConns + transport.ReservedConns)
-	port := transport.NewPort(l, conns, a.serverPortHandler(), a.driver.receive, a.log)
-	port.SetGate(a.trust)
-	a.federation.Serve(port)
-	a.spawn(func() { port.Run(ctx) })
+	a.port = transport.NewPort(l, conns, a.serverPortHandler(), a.driver.receive, a.log)
+	a.port.SetGate(a.trust)
+	a.federation.Serve(a.port)
+	a.spawn(func() { a.port.Run(ctx) })
 	a.spawn(func() { a.reportWaiting(ctx) })
 	a.spawn(func() { a.reportQuorum(ctx) })
 	if a.driver.disk != nil {

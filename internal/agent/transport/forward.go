@@ -14,6 +14,7 @@ import (
 	"praetor/internal/header"
 	"praetor/internal/iopolicy/forward"
 	"praetor/internal/lib/progress"
+	"praetor/internal/state"
 )
 
 // forwarder drives one forward.Request.
@@ -107,6 +108,9 @@ func (s *sender) forward(req *http.Request, pool *forward.Pool, identity *agentt
 		}
 		s.log.Debug("forward: attempt failed", "server", server, "error", err)
 	}
+	if e.Fail == forward.Overloaded {
+		return nil, tried[len(tried)-1].err
+	}
 	return nil, &forwardError{e.Fail, tried}
 }
 
@@ -122,6 +126,8 @@ func eventOf(req *http.Request, resp *http.Response, err error) forward.Event {
 		return forward.Canceled
 	case err == errLeaderless:
 		return forward.Rejected
+	case errors.Is(err, state.ErrBusy):
+		return forward.Shed
 	case isDialError(err):
 		return forward.NotSent
 	}
@@ -170,6 +176,12 @@ func (f *forwarder) try(req *http.Request, e forward.Effects) (*http.Response, e
 	a.ended = true
 	a.timer.Stop()
 	f.mu.Unlock()
+	if err == nil && a.abandoned == nil && isRead(req) && isBlockingQuery(req) {
+		// The query can still be resent if the server fails while it responds.
+		if _, err = peek(resp, maxUnread); err != nil {
+			resp.Body.Close()
+		}
+	}
 	switch {
 	case err == nil && a.abandoned == nil:
 		a.ReadCloser, resp.Body = resp.Body, a
@@ -179,7 +191,7 @@ func (f *forwarder) try(req *http.Request, e forward.Effects) (*http.Response, e
 		err = a.abandoned
 	case a.abandoned != nil && isDialError(err):
 		err = dialError(a.abandoned)
-	case a.abandoned != nil && err != errLeaderless:
+	case a.abandoned != nil && err != errLeaderless && !errors.Is(err, state.ErrBusy):
 		err = a.abandoned
 	}
 	cancel()

@@ -1,10 +1,8 @@
 package transport
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"io"
 	"net/http"
 	"net/netip"
@@ -14,20 +12,16 @@ import (
 	"praetor/internal/agenttags"
 	"praetor/internal/header"
 	"praetor/internal/iopolicy/forward"
-	"praetor/internal/state"
 )
 
 const (
 	pathProbe        = "/v1/status/leader" // every release serves it, without a token
 	probeTimeout     = 10 * time.Second
-	maxProbeResponse = 1 << 10 // bytes read from a probe response or a rejection
+	maxProbeResponse = 1 << 10 // bytes read from a probe response or an error response
 )
 
 // headerTrue is the value of a header that serves as a flag, such as header.NoHold.
 var headerTrue = []string{"1"}
-
-// errLeaderless means that a server rejected an attempt because it has no leader.
-var errLeaderless = errors.New("the server has no leader")
 
 type leaderlessKey struct{}
 
@@ -53,20 +47,6 @@ func ReportLeader(leader func() (string, time.Duration), h http.Handler) http.Ha
 		}
 		h.ServeHTTP(w, r)
 	})
-}
-
-// isRejection reports whether the server rejected the request because it has no leader.
-// The response body remains readable.
-func isRejection(resp *http.Response) bool {
-	if resp.StatusCode != http.StatusInternalServerError || resp.Header[header.Leaderless] == nil {
-		return false
-	}
-	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxProbeResponse)) // a read error recurs on the next read
-	resp.Body = struct {
-		io.Reader
-		io.Closer
-	}{io.MultiReader(bytes.NewReader(text), resp.Body), resp.Body}
-	return bytes.Contains(text, []byte(state.ErrNoLeader.Error()))
 }
 
 // probe queries a server for its current leader.

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"praetor/internal/agent/limit"
@@ -66,6 +67,10 @@ type Port struct {
 	slots      chan struct{} // semaphore for all connections
 	agentSlots chan struct{} // semaphore for connections that forward requests
 
+	draining   context.Context // canceled by Drain
+	startDrain context.CancelFunc
+	busy       atomic.Int64 // the mux connections and HTTP/2 requests for which Drain waits
+
 	mu          sync.Mutex
 	conns       map[net.Conn]struct{}
 	fullWarning limit.Warning
@@ -78,18 +83,21 @@ func NewPort(l net.Listener, conns int, h http.Handler, receive func(context.Con
 	protocols.SetUnencryptedHTTP2(true)
 	h = markForeign(h)
 	s := &http.Server{
-		Handler: h, ConnContext: withCaller, Protocols: &protocols, ReadHeaderTimeout: helloTimeout,
+		ConnContext: withCaller, Protocols: &protocols, ReadHeaderTimeout: helloTimeout,
 		HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: maxForwardStreams, MaxReadFrameSize: maxFrameSize},
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
-	progress.Limit(s)
-	return &Port{
+	p := &Port{
 		listener: l, gate: openGate{}, receive: receive, log: log, handler: h, httpServer: s,
 		forwarded:  newHandoffListener(l.Addr()),
 		slots:      make(chan struct{}, conns),
 		agentSlots: make(chan struct{}, conns-min(ReservedConns, conns/4)),
 		conns:      map[net.Conn]struct{}{},
 	}
+	p.draining, p.startDrain = context.WithCancel(context.Background())
+	s.Handler = p.countBusy(h)
+	progress.Limit(s)
+	return p
 }
 
 // Run accepts connections until ctx is done.
@@ -122,13 +130,13 @@ func (p *Port) warnFull(c net.Conn, maxConns int) {
 
 func (p *Port) close() {
 	p.listener.Close()
-	p.httpServer.Close()
 	p.forwarded.Close()
 	p.mu.Lock()
-	defer p.mu.Unlock()
 	for c := range p.conns {
 		c.Close()
 	}
+	p.mu.Unlock()
+	p.httpServer.Close()
 }
 
 // track registers c so that p.close closes it.
@@ -197,7 +205,9 @@ func (p *Port) serveFrames(ctx context.Context, c net.Conn, r *bufio.Reader, cal
 	case kind == portBindings && p.bindings != nil:
 		return p.serveBindings(c, r)
 	case kind == portMux:
-		return mux.Serve(context.WithValue(ctx, foreignKey{}, caller.Foreign), c, p.handler, p.log)
+		p.busy.Add(1)
+		defer p.busy.Add(-1)
+		return mux.Serve(context.WithValue(ctx, foreignKey{}, caller.Foreign), c, p.handler, p.draining.Done(), p.log)
 	}
 	return fmt.Errorf("unknown protocol byte %#x", caller.Protocol)
 }

@@ -52,22 +52,6 @@ func (s *sender) prepare(ctx context.Context, out *outgoing, req *http.Request, 
 	}
 }
 
-// checkAccepted returns an error, and closes the response, if the server did not serve
-// req because it belongs to another cluster, or because it has no leader and was allowed
-// to reject req for that.
-func checkAccepted(req *http.Request, resp *http.Response) (err error) {
-	switch {
-	case req.Header[header.NoHold] != nil && isRejection(resp):
-		err = errLeaderless
-	case resp.StatusCode == http.StatusMisdirectedRequest && resp.Header.Get(header.Cluster) != "":
-		err = misdirectedError(req, resp)
-	default:
-		return nil
-	}
-	resp.Body.Close()
-	return err
-}
-
 // dialError wraps err to indicate that the request was definitely not sent.
 func dialError(err error) error { return &net.OpError{Op: "dial", Net: "tcp", Err: err} }
 

@@ -18,6 +18,7 @@ var ErrTooLong = errors.New("mux: the response is too large")
 
 var (
 	errAborted = errors.New("mux: the server aborted the request")
+	errGoodbye = errors.New("the server is stopping")
 	errHello   = errors.New("mux: the server closed the connection immediately: it accepts only TLS (set verify_outgoing), has too many connections, or is older than this agent")
 )
 
@@ -61,7 +62,7 @@ func (c *Client) RoundTrip(req *http.Request) (*http.Response, error) {
 		switch {
 		case sent, req.Context().Err() != nil:
 			return nil, err
-		case isNew: // a new connection failed immediately; do not retry
+		case isNew, err == errGoodbye: // another connection would fare no better
 			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}
 			// Otherwise, an existing connection broke before the request was sent: retry on
 			// a new one.
@@ -160,6 +161,7 @@ type link struct {
 	mu      sync.Mutex
 	lastID  uint64                 // ID of the last request
 	waiting map[uint64]chan []byte // response channels, by request ID
+	leaving bool                   // the server has said goodbye
 }
 
 // roundTrip sends a request and waits for the response payload. If sent is false, the
@@ -170,6 +172,10 @@ func (l *link) roundTrip(req *http.Request, body []byte) (payload []byte, sent b
 	}
 	c := make(chan []byte, 1)
 	l.mu.Lock()
+	if l.leaving {
+		l.mu.Unlock()
+		return nil, false, errGoodbye
+	}
 	l.lastID++
 	id := l.lastID
 	l.waiting[id] = c
@@ -193,6 +199,9 @@ func (l *link) roundTrip(req *http.Request, body []byte) (payload []byte, sent b
 	case payload = <-c:
 		return payload, true, nil
 	case <-l.down:
+		if len(c) > 0 { // the response arrived just before
+			return <-c, true, nil
+		}
 		return nil, true, fmt.Errorf("mux: the connection broke: %w", l.err)
 	case <-req.Context().Done():
 		return nil, true, req.Context().Err()
@@ -209,9 +218,14 @@ func (l *link) receive(conn net.Conn) error {
 		l.mu.Lock()
 		c := l.waiting[id]
 		delete(l.waiting, id)
+		l.leaving = l.leaving || id == 0 && len(resp) > 0 && resp[0] == goodbye
+		done := l.leaving && len(l.waiting) == 0
 		l.mu.Unlock()
 		if c != nil {
 			c <- resp // does not block: the channel has room for one response
+		}
+		if done {
+			return errGoodbye
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 // The protocol version and the limits of a connection.
 const (
 	version           = 1
+	goodbye           = 1                     // the payload of a server's goodbye
 	queueLength       = 256                   // frames waiting to be sent
 	burstSize         = 64 << 10              // target size of one batched write, in bytes
 	heartbeatInterval = 5 * time.Second       // between a client's heartbeats

@@ -8,7 +8,7 @@
 //		resp, err := c.RoundTrip(req) // on ErrTooLong, use another transport
 //	}
 //
-//	err := mux.Serve(ctx, conn, handler, log) // on the server
+//	err := mux.Serve(ctx, conn, handler, draining, log) // on the server
 //
 // Both sides hold each message entirely in memory: a request body of at most
 // MaxBody bytes, and a response of at most MaxResponse bytes. No flow control is
@@ -30,12 +30,17 @@
 //	         | id (u64)     | outcome (u8) | status  | headers | body    |  response
 //	         +--------------+--------------+---------+---------+-- ... --+
 //	         | 0            |                                               heartbeat
-//	         +--------------+
+//	         +--------------+--------------+
+//	         | 0            | 1 (u8)       |                                goodbye
+//	         +--------------+--------------+
 //
 // Responses may arrive in any order. A client sends a heartbeat every 5 s, which the
 // server echoes. A client closes the connection if no frame begins for 10 s, and a server
 // after 30 s. A frame that has begun may take as long as it makes progress (package
 // progress).
+//
+// A server that is about to stop says goodbye. The client then sends no more requests, and
+// disconnects once it has all its responses. Older clients ignore a goodbye.
 //
 // Invariants:
 //

@@ -22,13 +22,22 @@ const maxInFlight = 16384
 // data. Each request's context is derived from ctx and is canceled when the connection
 // closes. Before returning, Serve closes the connection and waits for the requests in
 // flight.
-func Serve(ctx context.Context, conn net.Conn, h http.Handler, log *slog.Logger) error {
+//
+// When draining is closed, Serve says goodbye, but serves on until the client disconnects.
+func Serve(ctx context.Context, conn net.Conn, h http.Handler, draining <-chan struct{}, log *slog.Logger) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	s := &serverConn{ctx: ctx, handler: h, log: log, remote: conn.RemoteAddr().String(), queue: make(chan []byte, queueLength)}
 	stop := context.AfterFunc(ctx, func() { conn.Close() }) // stops writeLoop and receive
 	defer stop()
 	s.running.Go(func() { cancel(writeLoop(conn, s.queue, ctx.Done())) })
 	s.send([]byte{version})
+	s.running.Go(func() {
+		select {
+		case <-draining:
+			s.send(endFrame(append(beginFrame(nil, 0), goodbye)))
+		case <-ctx.Done():
+		}
+	})
 	err := s.receive(conn)
 	cancel(err)
 	s.running.Wait()
