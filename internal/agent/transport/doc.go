@@ -15,8 +15,11 @@
 // proxy.go relays those requests and their responses.
 // forward.go drives package forward, which selects a server and never resends a
 // write that may have been applied. leader.go helps it find the servers that
-// have a leader. rpc_client.go sends the agent's own requests, which [Cluster]
-// describes, and rpc_server.go serves them. DNS lookups belong to package lookup.
+// have a leader, and rejection.go recognizes the responses that another server
+// might improve on. protocols.go and streams.go hold the connections, and
+// drain.go moves the agents off a stopping server. rpc_client.go sends the
+// agent's own requests, which [Cluster] describes, and rpc_server.go serves
+// them. DNS lookups belong to package lookup.
 //
 // Package trust encrypts the connections and decides who may open one
 // (secure.go).
