@@ -76,7 +76,8 @@ type Guard struct {
 
 // New returns a Guard. On a server, the caller must also call Run.
 func New(c Config) *Guard {
-	g := &Guard{Config: c, InternalSecret: c.Rand.UUID(), started: c.Now(), remote: remoteTokens{inFlight: map[acl.Digest]*lookup{}}}
+	g := &Guard{Config: c, InternalSecret: c.Rand.UUID(), started: c.Now()}
+	g.remote.inFlight, g.remote.slots = map[acl.Digest]*lookup{}, make(chan struct{}, maxLookups)
 	g.forceDeny.Store(new(radix.New[bool]()))
 	return g
 }
@@ -142,13 +143,17 @@ func (g *Guard) CatchUp(ctx context.Context) error {
 const catchUpTimeout = time.Second
 
 // tryCatchUp is a best-effort CatchUp for requests that can proceed without a leader.
-// It reports whether it succeeded.
+// It reports whether it succeeded. A restarted server has nothing to proceed with, so it
+// waits as long as a read does.
 func (g *Guard) tryCatchUp(ctx context.Context) bool {
 	if known, _ := g.Store.Contact(); !known {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
-	defer cancel()
+	if g.stateAge() != acl.UnknownAge {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, catchUpTimeout)
+		defer cancel()
+	}
 	return g.CatchUp(ctx) == nil
 }
 
@@ -227,6 +232,8 @@ func (g *Guard) identify(ctx context.Context, secret, datacenter string, w *radi
 			return acl.Identity{}, 0, fmt.Errorf("%w: the policies of datacenter %s have not been replicated yet", ErrUnresolved, g.Primary)
 		case err != nil:
 			return g.resolveUnreplicated(ctx, secret)
+		case !id.Token.Local && !g.CachePolicy.Accepts(g.replicaAge()) && g.Replication().LastSuccess.IsZero():
+			return g.resolveRemote(ctx, secret) // a restart is not an outage of the primary
 		}
 		age = max(age, g.replicaAge())
 	}

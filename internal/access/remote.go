@@ -30,10 +30,11 @@ type resolveResponse struct {
 
 // Limits on token lookups, which any unauthenticated client can trigger.
 const (
-	maxLookups      = 512             // concurrent lookups of different tokens
-	lookupTimeout   = 8 * time.Second // longer than a server waits for a leader
-	cachedTokenWait = time.Second     // how long a request waits if it can fall back to the cache
-	maxExportSize   = 1 << 30         // bytes; an export contains all tokens
+	maxLookups        = 512             // concurrent lookups of tokens that are not cached
+	maxPendingLookups = 50_000          // including those that wait for their turn; the default limit on blocking queries
+	lookupTimeout     = 8 * time.Second // longer than a server waits for a leader; also limits the wait for a turn
+	cachedTokenWait   = time.Second     // how long a request waits if it can fall back to the cache
+	maxExportSize     = 1 << 30         // bytes; an export contains all tokens
 )
 
 // remoteTokens is an agent's state for tokens that are stored on other servers.
@@ -41,6 +42,7 @@ type remoteTokens struct {
 	mu       sync.Mutex
 	cache    acl.Cache
 	inFlight map[acl.Digest]*lookup
+	slots    chan struct{} // one for each of maxLookups
 	failing  bool          // the last lookup failed
 	lastSent time.Duration // when that lookup was sent, as Guard.uptime
 }
@@ -103,7 +105,7 @@ func (g *Guard) LastIdentity(ctx context.Context, c Credential) (id acl.Identity
 // local copy.
 func (g *Guard) resolveUnreplicated(ctx context.Context, secret string) (acl.Identity, time.Duration, error) {
 	result, err := g.startLookup(secret, false).wait(ctx, g.replicaAge() > g.CachePolicy.TTL)
-	if err != nil {
+	if err != nil && !errors.Is(err, state.ErrBusy) {
 		err = acl.ErrNotFound
 	}
 	return result.Identity, result.Age, err
@@ -128,10 +130,11 @@ func (g *Guard) startLookup(secret string, cacheResult bool) *lookup {
 	if l := r.inFlight[digest]; l != nil {
 		return l
 	}
-	l, sent := &lookup{done: make(chan struct{})}, g.uptime()
-	// Cached tokens are exempt from the limit, so that a flood of unknown secrets
+	l := &lookup{done: make(chan struct{})}
+	// Cached tokens are exempt from the limits, so that a flood of unknown secrets
 	// cannot keep them from being refreshed.
-	if cached, _ := r.cache.Get(digest, sent); cached.Token == nil && len(r.inFlight) >= maxLookups {
+	cached, _ := r.cache.Get(digest, g.uptime())
+	if cached.Token == nil && len(r.inFlight) >= maxPendingLookups {
 		l.err = state.ErrBusy
 		close(l.done)
 		return l
@@ -139,6 +142,19 @@ func (g *Guard) startLookup(secret string, cacheResult bool) *lookup {
 	r.inFlight[digest] = l
 	go func() {
 		defer close(l.done)
+		if cached.Token == nil { // after a failover, thousands of queries arrive with new tokens
+			select {
+			case r.slots <- struct{}{}:
+				defer func() { <-r.slots }()
+			case <-time.After(lookupTimeout):
+				r.mu.Lock()
+				defer r.mu.Unlock()
+				delete(r.inFlight, digest)
+				l.err = state.ErrBusy
+				return
+			}
+		}
+		sent := g.uptime()
 		ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 		defer cancel()
 		l.err = g.get(ctx, pathResolve+"?for="+url.QueryEscape(g.Datacenter), Credential{Secret: secret}, &l.result)

@@ -10,6 +10,7 @@ import (
 
 	"praetor/internal/acl"
 	"praetor/internal/lib/wire"
+	"praetor/internal/state"
 )
 
 // MaxResponse is the limit in bytes on a response to an agent's own request.
@@ -24,6 +25,8 @@ func WriteResponse(w http.ResponseWriter, v any, err error) {
 		http.Error(w, err.Error(), http.StatusRequestEntityTooLarge)
 	case acl.IsForbidden(err):
 		http.Error(w, err.Error(), http.StatusForbidden)
+	case errors.Is(err, state.ErrBusy):
+		http.Error(w, err.Error(), http.StatusTooManyRequests)
 	default:
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	}
@@ -63,9 +66,10 @@ type statusError struct {
 
 func (e *statusError) Error() string { return e.text }
 
-// Is recognizes the two errors of package acl. Consul's API gives them the same status,
-// and fixes their text instead.
+// Is recognizes state.ErrBusy and the two errors of package acl. Each shares its status with
+// other errors, so the text decides.
 func (e *statusError) Is(target error) bool {
-	return e.status == http.StatusForbidden && (target == acl.ErrDenied || target == acl.ErrNotFound) &&
-		strings.Contains(e.text, target.Error())
+	forbidden := e.status == http.StatusForbidden && (target == acl.ErrDenied || target == acl.ErrNotFound)
+	busy := e.status == http.StatusTooManyRequests && target == state.ErrBusy
+	return (forbidden || busy) && strings.Contains(e.text, target.Error())
 }
