@@ -99,10 +99,12 @@ func (s *State) SyncSoon(now, within time.Duration) {
 const resyncWindow = 2 * time.Second
 
 // Resync is like SyncSoon, for a catalog that may have been replaced. Earlier failures say
-// nothing about that catalog, so it also ends the backoff.
+// nothing about that catalog, so a backoff ends with the sync. It must not end sooner, because
+// after an outage every node has an overdue call.
 func (s *State) Resync(now time.Duration) {
-	s.sync.failures, s.sync.retryAt = 0, 0
-	s.SyncSoon(now, resyncWindow*time.Duration(max(1, s.sync.intervalScale)))
+	at := now + s.randomUpTo(resyncWindow*time.Duration(s.sync.intervalScale))
+	s.sync.failures, s.sync.retryAt = 0, min(s.sync.retryAt, at)
+	s.SyncSoon(at, 0)
 }
 
 // Syncing reports whether a service or its checks have unsynced changes and no call has
