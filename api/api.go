@@ -15,6 +15,7 @@ import (
 	"praetor/internal/access"
 	"praetor/internal/diagnosis"
 	"praetor/internal/lib/cache"
+	"praetor/internal/lib/coalesce"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/gather"
 	"praetor/internal/lib/inprocess"
@@ -103,6 +104,7 @@ type API struct {
 	waiting atomic.Int64 // number of blocking queries currently waiting
 	waker   waker        // wakes blocking queries
 	cache   *responseCache
+	refills coalesce.Group[string, *inprocess.Response] // by cache key
 	logins  loginState
 }
 

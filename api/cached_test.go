@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -14,6 +15,7 @@ import (
 	"praetor/api"
 	"praetor/api/apitest"
 	"praetor/internal/dev/testdepth"
+	"praetor/internal/lib/slowlock"
 	"praetor/internal/server"
 )
 
@@ -28,7 +30,8 @@ type clientAgent struct {
 	serverDown atomic.Bool
 	serverHung atomic.Bool
 	truncate   atomic.Bool // the server fails halfway through each response
-	lostAt     time.Time   // when gossip declared the server failed
+	latency    time.Duration
+	lostAt     time.Time // when gossip declared the server failed
 }
 
 // truncatingWriter drops the second half of each write while enabled is set.
@@ -56,6 +59,9 @@ func runCacheTest(t *testing.T, test func(c *clientAgent)) {
 			ServersLostAt: func() time.Time { return c.lostAt },
 			Forward: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				c.requests.Add(1)
+				if c.latency > 0 {
+					slowlock.Sleep(r.Context(), c.latency)
+				}
 				if c.serverHung.Load() {
 					<-r.Context().Done()
 					return
@@ -116,6 +122,40 @@ func TestCacheRefreshesInBackground(t *testing.T) {
 		c.register(`{"Node":"n1","Address":"10.0.0.1","Service":{"Service":"db"}}`)
 		time.Sleep(time.Hour / 4)
 		c.get(cachedWeb, "", "HIT", "0")
+	})
+}
+
+func TestConcurrentMissesShareOneFetch(t *testing.T) {
+	runCacheTest(t, func(c *clientAgent) {
+		c.latency = time.Second
+		var wg sync.WaitGroup
+		for range 200 {
+			wg.Go(func() {
+				if body := get(c.agent, cachedWeb); !strings.Contains(body, `"Port":80`) {
+					t.Errorf("response = %s, want port 80", body)
+				}
+			})
+		}
+		wg.Wait()
+		synctest.Wait()
+		if n := c.requests.Load(); n != 3 {
+			t.Errorf("the server got %d requests, want 3: the first miss, one for all the others, and the watch", n)
+		}
+	})
+}
+
+func TestCachedBlockingQuerySurvivesFailedWatch(t *testing.T) {
+	runCacheTest(t, func(c *clientAgent) {
+		c.get(cachedWeb, "", "MISS", "")
+		q := startQuery(c.agent, cachedWeb+"&index=11&wait=5m")
+		time.Sleep(50 * time.Second)
+		c.serverDown.Store(true) // the next background query fails, and so do its retries
+		time.Sleep(20 * time.Second)
+		q.wantBlocked(t)
+		c.register(`{"Node":"n1","Address":"10.0.0.1","Service":{"Service":"web","Port":81}}`)
+		c.serverDown.Store(false)
+		time.Sleep(time.Second)
+		q.wantResponse(t, 70500*time.Millisecond, "12")
 	})
 }
 

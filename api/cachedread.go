@@ -53,7 +53,7 @@ func (a *API) readCached(c *call) (any, error) {
 	hit := e.Watched && a.entryAge(e) <= directives.maxAge
 	if !hit {
 		sent := time.Now()
-		resp, gaveUp, err := a.revalidate(c.r.Context(), r, e, directives)
+		resp, gaveUp, err := a.revalidate(c.r.Context(), key, r, e, directives)
 		switch {
 		case errors.Is(err, inprocess.ErrTooLarge):
 			return nil, tooLargef("Response is too large to cache (limit %d bytes): retry without ?cached", maxCachedBody)
@@ -104,16 +104,24 @@ func (a *API) readCached(c *call) (any, error) {
 const revalidateWait = 250 * time.Millisecond
 
 // revalidate fetches a response to replace e. It gives up early if e's watch is failing
-// and stale-if-error permits e.
-func (a *API) revalidate(ctx context.Context, r *http.Request, e cachedResponse, cc cacheControl) (resp *inprocess.Response, gaveUp bool, err error) {
-	if !e.Watched || e.FailingSince.IsZero() || a.entryAge(e)+revalidateWait > cc.staleIfError {
-		resp, err = a.fetch(ctx, r)
-		return resp, false, err
+// and stale-if-error permits e. Concurrent calls for one key share requests.
+func (a *API) revalidate(ctx context.Context, key string, r *http.Request, e cachedResponse,
+	cc cacheControl) (resp *inprocess.Response, gaveUp bool, err error) {
+	mayGiveUp := e.Watched && !e.FailingSince.IsZero() && a.entryAge(e)+revalidateWait <= cc.staleIfError
+	if mayGiveUp {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, revalidateWait)
+		defer cancel()
 	}
-	ctx, cancel := context.WithTimeout(ctx, revalidateWait)
-	defer cancel()
-	resp, err = a.fetch(ctx, r)
-	return resp, ctx.Err() != nil, err
+	shared, turn := a.refills.Join(ctx, key)
+	if shared != nil {
+		return *shared, false, nil
+	}
+	defer turn.End()
+	if resp, err = a.fetch(ctx, r); err == nil && ctx.Err() == nil {
+		turn.Share(resp)
+	}
+	return resp, mayGiveUp && ctx.Err() != nil, err
 }
 
 // bypassCache serves a request without the cache. A blocking query waits on a server
