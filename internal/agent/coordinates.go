@@ -16,7 +16,7 @@ import (
 const (
 	coordinateInterval   = 15 * time.Second // minimum interval
 	coordinateRate       = 64               // coordinates per second, across all agents
-	coordinateFirstDelay = time.Second      // interval until the first coordinate has been sent
+	coordinateFirstDelay = time.Second      // initial interval; doubles while sending fails
 )
 
 // scaledCoordinateInterval returns the send interval for a cluster of n agents.
@@ -37,11 +37,13 @@ func (a *Agent) sendCoordinates(ctx context.Context) {
 		if coord == lastSent {
 			continue
 		}
+		interval := scaledCoordinateInterval(len(a.lan.Members()))
 		if err := a.sendCoordinate(ctx, coord); err != nil {
 			a.log.Debug("agent: cannot send this node's coordinate to the servers", "error", err)
+			wait = min(2*wait, interval)
 			continue
 		}
-		lastSent, wait = coord, scaledCoordinateInterval(len(a.lan.Members()))
+		lastSent, wait = coord, interval
 	}
 }
 
