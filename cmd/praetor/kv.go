@@ -6,11 +6,11 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 
 	"praetor/api/client"
 	"praetor/internal/lib/shell"
+	"praetor/internal/lib/textfile"
 	"praetor/kv"
 )
 
@@ -266,12 +266,7 @@ func readData(arg string, stdin io.Reader) ([]byte, error) {
 	name, isFile := strings.CutPrefix(arg, "@")
 	switch {
 	case isFile:
-		f, err := os.Open(name)
-		if err != nil {
-			return nil, err
-		}
-		defer f.Close()
-		return io.ReadAll(io.LimitReader(f, kv.MaxValue+1))
+		return textfile.ReadAtMost(name, kv.MaxValue+1)
 	case arg == "-":
 		return io.ReadAll(io.LimitReader(stdin, kv.MaxValue+1))
 	}

@@ -9,6 +9,7 @@ import (
 
 	"praetor/internal/agent/telemetry"
 	"praetor/internal/iopolicy/diskqueue"
+	"praetor/internal/lib/slowlock"
 	"praetor/internal/server"
 	"praetor/raft"
 	"praetor/raft/wal"
@@ -49,10 +50,7 @@ func (d *disk) Enqueue(jobs ...diskqueue.Job) {
 	d.mu.Lock()
 	d.jobs = append(d.jobs, jobs...)
 	d.mu.Unlock()
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
+	slowlock.Wake(d.wake)
 }
 
 func (d *disk) MakeRoom() error { return d.space.makeRoom(d.log) }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"praetor/internal/datadir"
+	"praetor/internal/lib/slowlock"
 	"praetor/internal/security"
 	"praetor/internal/state"
 )
@@ -54,10 +55,7 @@ func (a *Agent) enforce(r security.Record) {
 	a.trust.SetMode(r.Mode)
 	a.gossipGuard.SetRejectPlaintext(r.Mode.Has(security.Key))
 	a.aclGuard.SetForceDeny(r.Mode.Has(security.Deny))
-	select {
-	case a.enforcer.changed <- struct{}{}:
-	default:
-	}
+	slowlock.Wake(a.enforcer.changed)
 	switch missing := r.Mode &^ own.Mode; {
 	case next.refusal != nil && (old == nil || old.refusal == nil || old.refusal.Error() != next.refusal.Error()):
 		a.log.Error("security: " + next.refusal.Error())

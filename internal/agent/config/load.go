@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -44,14 +43,7 @@ func OS() Environment {
 	return Environment{Hostname: os.Hostname, Interfaces: osInterfaces, LookupHost: net.LookupHost, ReadFile: readFile, ReadDir: readDir}
 }
 
-func readFile(name string) ([]byte, error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, maxFileSize+1))
-}
+func readFile(name string) ([]byte, error) { return textfile.ReadAtMost(name, maxFileSize+1) }
 
 func readDir(name string) ([]string, error) {
 	entries, err := os.ReadDir(name)

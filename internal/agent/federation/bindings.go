@@ -13,6 +13,7 @@ import (
 	"praetor/internal/agent/transport"
 	"praetor/internal/agenttags"
 	"praetor/internal/datadir"
+	"praetor/internal/lib/slowlock"
 	"praetor/internal/wan"
 	"praetor/raft"
 	"praetor/swim"
@@ -77,12 +78,7 @@ func (f *Federation) Serve(port *transport.Port) {
 }
 
 // RequestRound schedules a round without blocking.
-func (f *Federation) RequestRound() {
-	select {
-	case f.roundRequested <- struct{}{}:
-	default:
-	}
-}
+func (f *Federation) RequestRound() { slowlock.Wake(f.roundRequested) }
 
 func (f *Federation) onTargetsResponded() {
 	f.targetsResponded.Store(true)

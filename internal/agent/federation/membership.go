@@ -58,12 +58,7 @@ func (f *Federation) Announce(ctx context.Context) {
 func (f *Federation) HasLeft() bool { return f.left.Load() }
 
 // NotifyChanged is called when the membership of either pool changes.
-func (f *Federation) NotifyChanged() {
-	select {
-	case f.changed <- struct{}{}:
-	default:
-	}
-}
+func (f *Federation) NotifyChanged() { slowlock.Wake(f.changed) }
 
 // maintainMembership keeps this server in the right pool until ctx is canceled.
 func (f *Federation) maintainMembership(ctx context.Context) {

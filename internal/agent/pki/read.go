@@ -6,11 +6,12 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+
+	"praetor/internal/lib/textfile"
 )
 
 // maxFileSize is the size in bytes of the largest file that this package reads. The
@@ -24,12 +25,7 @@ var errNoCertificate = errors.New("no PEM certificate found")
 var pemBoundary = regexp.MustCompile(`(?m)^-----[BE]`)
 
 func readFile(name string) ([]byte, error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
+	b, err := textfile.ReadAtMost(name, maxFileSize+1)
 	if len(b) > maxFileSize {
 		return nil, fmt.Errorf("%s: file is larger than %d bytes", name, maxFileSize)
 	}

@@ -19,6 +19,7 @@ import (
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/network"
 	"praetor/internal/lib/redact"
+	"praetor/internal/lib/slowlock"
 	"praetor/internal/localcatalog"
 	"praetor/internal/state"
 )
@@ -202,10 +203,7 @@ func (r *Registry) applyEffects(now time.Duration) {
 	r.wakeWatchers()
 	r.releaseWaiters()
 	if r.state.TakeReportsChanged() {
-		select {
-		case r.reportsDue <- struct{}{}:
-		default:
-		}
+		slowlock.Wake(r.reportsDue)
 	}
 	e := r.state.Effects(now)
 	for _, id := range e.Stop {

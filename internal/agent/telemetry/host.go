@@ -81,31 +81,24 @@ func (h *hostReader) cpus() []api.HostCPU {
 			return
 		}
 		c := &cpus[len(cpus)-1]
+		texts := map[string]*string{
+			"vendor_id": &c.VendorID, "cpu family": &c.Family, "model": &c.Model, "model name": &c.ModelName,
+			"physical id": &c.PhysicalID, "core id": &c.CoreID, "microcode": &c.Microcode,
+		}
+		if f := texts[key]; f != nil {
+			*f = value
+		}
 		switch key {
 		case "processor":
 			c.CPU, _ = strconv.Atoi(value)
-		case "vendor_id":
-			c.VendorID = value
-		case "cpu family":
-			c.Family = value
-		case "model":
-			c.Model = value
-		case "model name":
-			c.ModelName = value
 		case "stepping":
 			c.Stepping, _ = strconv.Atoi(value)
-		case "physical id":
-			c.PhysicalID = value
-		case "core id":
-			c.CoreID = value
 		case "cpu MHz":
 			c.MHz, _ = strconv.ParseFloat(value, 64)
 		case "cache size":
 			c.CacheSize, _ = strconv.Atoi(strings.TrimSuffix(value, " KB"))
 		case "flags", "Features":
 			c.Flags = strings.Fields(value)
-		case "microcode":
-			c.Microcode = value
 		}
 	})
 	return cpus

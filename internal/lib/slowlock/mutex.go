@@ -1,5 +1,5 @@
 // Package slowlock provides what code that waits for a long time needs: a mutex that
-// may be held while blocking, and a sleep that can be canceled.
+// may be held while blocking, a sleep that can be canceled, and a signal to wake up.
 package slowlock
 
 import "sync"

@@ -13,3 +13,12 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 	return ctx.Err() == nil
 }
+
+// Wake signals the goroutine that receives from c, without blocking. c must have a buffer of
+// one, so that the signals sent while that goroutine is busy count as one.
+func Wake(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

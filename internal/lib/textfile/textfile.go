@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -39,6 +40,16 @@ func read[T any](name string, parse func([]byte) (T, error)) (none T, err error)
 		return none, fmt.Errorf("%s: %w", name, err)
 	}
 	return v, nil
+}
+
+// ReadAtMost returns the first n bytes of a file, without converting them.
+func ReadAtMost(name string, n int64) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, n))
 }
 
 // ErrEmpty is returned by [ParseSecret] for empty input.
