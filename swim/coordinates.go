@@ -49,8 +49,8 @@ func (p *Pool) encodedCoordinate() []byte {
 // come directly from the probe's target, because a relayed ack or an ack over a stream
 // does not measure a direct round trip.
 func (p *Pool) updateCoordinate(from netip.AddrPort, ack *probeBody) {
-	probe := p.probe
-	if p.cfg.Disable.Coordinates || len(ack.coordinate) == 0 || probe == nil || probe.seq != ack.seq || from != probe.target.Addr {
+	probe := p.findProbe(ack.seq)
+	if p.cfg.Disable.Coordinates || len(ack.coordinate) == 0 || probe == nil || from != probe.target.Addr {
 		return
 	}
 	r := wire.NewReader(ack.coordinate)

@@ -22,7 +22,7 @@ func (s *scriptRunner) rtt(c script.Command) string {
 func newProbingPool(t *testing.T, disableCoordinates bool) *Pool {
 	p := newTestPool(t)
 	p.cfg.Disable.Coordinates = disableCoordinates
-	for p.probe == nil {
+	for len(p.probes) == 0 {
 		p.Tick(p.Deadline())
 	}
 	return p
@@ -56,14 +56,14 @@ func TestOnlyDirectAckUpdatesCoordinate(t *testing.T) {
 		{name: "disabled", coord: valid, disabled: true},
 	} {
 		p := newProbingPool(t, c.disabled)
-		from := p.probe.target.Addr
+		from := p.probes[0].target.Addr
 		if c.relayed {
 			from = hostAddr(9)
 		}
 		before, _ := p.Coordinate()
-		p.Packet(p.now+c.after, from, buildMessage(appendAck(nil, kindAck, p.probe.seq, c.coord)))
+		p.Packet(p.now+c.after, from, buildMessage(appendAck(nil, kindAck, p.probes[0].seq, c.coord)))
 		after, enabled := p.Coordinate()
-		if p.probe != nil {
+		if len(p.probes) > 0 {
 			t.Errorf("%s: ack did not complete the probe", c.name)
 		}
 		if s := p.Stats().Places; s.Updates != c.wantUpdates || s.Refused != c.wantRejected || (before != after) != (c.wantUpdates > 0) || enabled == c.disabled {

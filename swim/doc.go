@@ -43,6 +43,9 @@
 //	  |                                                 |
 //	  | no refutation in time: declare web-2 dead       |
 //
+// A healthy member whose targets are unreachable probes several members per period, so
+// that a mass failure is detected almost as quickly as a single one.
+//
 // A suspect that is still alive learns of the suspicion and refutes it: it increments
 // its incarnation number, which no other member may change, and announces that it is
 // alive. The more members confirm a suspicion, the sooner it times out. A member moves
@@ -91,7 +94,7 @@
 // # Source layout
 //
 //	Member lifecycle
-//	  probing                           probe.go        startProbe
+//	  probing                           probe.go        tickProbe
 //	  starting a suspicion              probe.go        probeFailed
 //	  warning a suspect                 suspicion.go    warnSuspect, recordContact
 //	  refuting                          update.go       applySelfClaim

@@ -6,17 +6,17 @@ import "testing"
 func TestReplayedAckIsCounted(t *testing.T) {
 	p := newTestPool(t)
 	p.Tick(p.Deadline())
-	for p.probe == nil {
+	for len(p.probes) == 0 {
 		p.Tick(p.Deadline())
 	}
-	ack := buildMessage(appendAck(nil, kindAck, p.probe.seq, nil))
+	ack := buildMessage(appendAck(nil, kindAck, p.probes[0].seq, nil))
 	for want := range uint64(3) {
 		p.Packet(p.now, hostAddr(2), ack)
 		if got := p.Stats().Dropped.Unmatched; got != want {
 			t.Errorf("%d of %d acks unmatched, want %d", got, want+1, want)
 		}
 	}
-	if p.probe != nil {
+	if len(p.probes) > 0 {
 		t.Error("probe is still pending after its ack")
 	}
 }

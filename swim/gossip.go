@@ -26,7 +26,17 @@ func (p *Pool) tickGossip() {
 		return
 	}
 	targets := p.members.pickRandom(p.cfg.Rand, p.cfg.GossipFanout, p.isGossipTarget)
+	// A suspected or dead member gets gossip so that it can refute, but is unlikely to pass
+	// it on. Without a substitute for each, updates would die out after a mass failure.
+	substitutes := 0
 	for _, m := range targets {
+		p.send(m.Addr, nil)
+		if m.State != Alive {
+			substitutes++
+		}
+	}
+	isSubstitute := func(m *member) bool { return m.State == Alive && !slices.Contains(targets, m) }
+	for _, m := range p.members.pickRandom(p.cfg.Rand, substitutes, isSubstitute) {
 		p.send(m.Addr, nil)
 	}
 	if len(targets) == 0 {

@@ -33,7 +33,7 @@ func (p *Pool) Leave(now time.Duration) {
 		return
 	}
 	p.departure = departure{started: true, timeoutAt: p.now + p.cfg.LeaveTimeout}
-	p.probe = nil
+	p.probes = nil
 	p.self.State, p.self.stateChangedAt = Left, p.now
 	p.trace(traceLeave, p.self.Incarnation)
 	p.announce()

@@ -70,8 +70,8 @@ func TestLocalHealthMultiplierIsBounded(t *testing.T) {
 	}
 }
 
-// lifeguard IV-A: a failed probe adds 1 to the multiplier, or 2 if a nack is missing. A
-// refutation adds 1, and a successful probe subtracts 1.
+// lifeguard IV-A: a probe that gets no response adds 1 to the multiplier, or 2 if it had
+// helpers. A refutation adds 1, and an ack subtracts 1. Unlike in the paper, so does a nack.
 func TestLocalHealthMultiplierAdjustments(t *testing.T) {
 	cl := newCluster(t, 1)
 	cl.startConverged(3)
@@ -82,10 +82,12 @@ func TestLocalHealthMultiplierAdjustments(t *testing.T) {
 		do   func()
 		want int
 	}{
-		{"failed probe, all nacks", func() { p.probeFailed(&probe{target: m, pingReqs: 2, nacks: 2}) }, 1},
-		{"failed probe, a nack missing", func() { p.probeFailed(&probe{target: m, pingReqs: 2, nacks: 1}) }, 3},
-		{"acked probe", func() { p.probe = &probe{target: m, seq: 7}; p.handleAck(7) }, 2},
-		{"ack of another probe", func() { p.probe = &probe{target: m, seq: 7}; p.handleAck(8) }, 2},
+		{"failed probe, no nacks", func() { p.probeFailed(&probe{target: m, pingReqs: 2}) }, 2},
+		{"failed probe, one nack", func() { p.probeFailed(&probe{target: m, pingReqs: 3, nacks: 1}) }, 1},
+		{"failed probe, no helpers", func() { p.probeFailed(&probe{target: m}) }, 2},
+		{"another with no helpers", func() { p.probeFailed(&probe{target: m}) }, 3},
+		{"acked probe", func() { p.probes = []*probe{{target: m, seq: 7}}; p.handleAck(7) }, 2},
+		{"ack of another probe", func() { p.probes = []*probe{{target: m, seq: 7}}; p.handleAck(8) }, 2},
 		{"refutation", func() {
 			p.applyUpdate(claim{versionedState: versionedState{Suspect, 9}, Name: []byte("n1"), ID: []byte("id1"), accuser: []byte("n2")})
 		}, 3},

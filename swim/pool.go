@@ -40,9 +40,10 @@ type Pool struct {
 type detector struct {
 	health awareness
 	isolationDetector
-	seq         sequence // sequence number of the last ping
-	probe       *probe   // the probe of the current protocol period, nil once it is acked
-	relays      []relay  // pings in flight on behalf of other members
+	seq         sequence       // sequence number of the last ping
+	probes      []*probe       // the probes of the current protocol period that have no ack yet
+	lastSender  netip.AddrPort // the source of the latest datagram
+	relays      []relay        // pings in flight on behalf of other members
 	coordinates *coordinate.Client
 }
 
@@ -121,8 +122,8 @@ func (p *Pool) Deadline() time.Duration {
 	}
 	t := &p.timers
 	deadline := min(t.probe, t.gossip, t.pushPull, t.reconnect, t.reap, p.suspects.nextActionAt, p.departure.deadline())
-	if p.probe != nil {
-		deadline = min(deadline, p.probe.deadline())
+	for _, pr := range p.probes {
+		deadline = min(deadline, pr.indirectAt)
 	}
 	for i := range p.relays {
 		deadline = min(deadline, p.relays[i].deadline)
@@ -171,7 +172,7 @@ func (p *Pool) Packet(now time.Duration, from netip.AddrPort, b []byte) {
 		return
 	}
 	p.recordContact()
-	p.selfAccused = false
+	p.lastSender, p.selfAccused = from, false
 	for i := range sections {
 		p.handleSection(from, &sections[i])
 	}

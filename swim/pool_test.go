@@ -113,24 +113,24 @@ func TestRelaysAndExchangesTimeOut(t *testing.T) {
 
 func TestAckMustMatchSequenceNumber(t *testing.T) {
 	p := newTestPool(t)
-	for p.probe == nil {
+	for len(p.probes) == 0 {
 		p.Tick(p.Deadline())
 	}
-	seq := p.probe.seq
+	seq := p.probes[0].seq
 	for _, other := range []sequence{seq - 1, seq + 1, 0} {
 		p.Packet(p.now, hostAddr(2), buildMessage(appendAck(nil, kindAck, other, nil)))
-		if p.probe == nil {
+		if len(p.probes) == 0 {
 			t.Fatalf("ack %d completed probe %d", other, seq)
 		}
 	}
-	p.Tick(p.probe.indirectAt) // start the stream probe
+	p.Tick(p.probes[0].indirectAt) // start the stream probe
 	stream := p.lastStreamID
 	p.StreamReply(p.now, stream, buildMessage(appendAck(nil, kindAck, seq+1, nil)), nil)
-	if p.probe == nil {
+	if len(p.probes) == 0 {
 		t.Fatal("a stream ack with another sequence number completed the probe")
 	}
 	p.Packet(p.now, hostAddr(2), buildMessage(appendAck(nil, kindAck, seq, nil)))
-	if p.probe != nil {
+	if len(p.probes) > 0 {
 		t.Error("the matching ack did not complete the probe")
 	}
 }

@@ -23,12 +23,22 @@ type probe struct {
 	seq        sequence
 	sentAt     time.Duration // when the direct ping was sent
 	indirectAt time.Duration // when to send ping-reqs; Never once they are sent
-	end        time.Duration
-	pingReqs   int // number of ping-reqs sent
-	nacks      int // number of nacks received
+	pingReqs   int           // number of ping-reqs sent
+	nacks      int           // number of nacks received
 }
 
-func (pr *probe) deadline() time.Duration { return min(pr.indirectAt, pr.end) }
+// maxProbes limits the number of probes in one protocol period.
+const maxProbes = 8
+
+// findProbe returns the unacked probe with that sequence number, or nil.
+func (p *Pool) findProbe(seq sequence) *probe {
+	for _, pr := range p.probes {
+		if pr.seq == seq {
+			return pr
+		}
+	}
+	return nil
+}
 
 // nextSeq returns a sequence number for a new ping.
 func (p *Pool) nextSeq() sequence {
@@ -43,26 +53,47 @@ func (p *Pool) adjustHealth(delta int) {
 	}
 }
 
-// tickProbe advances the current probe or starts the next protocol period, if either is
+// tickProbe advances the current probes or starts the next protocol period, if either is
 // due.
 func (p *Pool) tickProbe() {
-	if pr := p.probe; pr != nil && p.now >= pr.indirectAt {
-		pr.indirectAt = Never
-		p.probeIndirectly(pr)
+	for _, pr := range p.probes {
+		if p.now >= pr.indirectAt {
+			pr.indirectAt = Never
+			p.probeIndirectly(pr)
+		}
 	}
-	if pr := p.probe; pr != nil && p.now >= pr.end {
-		p.probe = nil
-		p.probeFailed(pr)
+	if p.now < p.timers.probe {
+		return
 	}
-	if p.now >= p.timers.probe {
+	count := p.endPeriod()
+	p.timers.probe = p.now + p.health.scale(p.cfg.ProbeInterval)
+	for range count {
 		p.startProbe()
 	}
 }
 
-// startProbe starts a protocol period and pings the next member.
+// endPeriod fails the unacked probes and returns the number of probes for the next
+// period. SWIM always has one. A healthy member adds one for each probe that a nack
+// showed to be spent on an unreachable target. When many members fail, the survivors
+// thus take over their share of the probing, and each still receives about one direct
+// ping per period.
+func (p *Pool) endPeriod() (count int) {
+	count = 1
+	for _, pr := range p.probes {
+		p.probeFailed(pr)
+		if pr.nacks > 0 {
+			count++
+		}
+	}
+	p.probes = nil
+	if p.health.score > 0 {
+		return 1
+	}
+	return min(count, maxProbes)
+}
+
+// startProbe pings the next member.
 func (p *Pool) startProbe() {
-	period := p.health.scale(p.cfg.ProbeInterval)
-	p.timers.probe = p.now + period
 	if p.departure.started {
 		return
 	}
@@ -71,12 +102,9 @@ func (p *Pool) startProbe() {
 		return
 	}
 	p.stats.Probes.Sent++
-	p.probe = &probe{
-		target: m, seq: p.nextSeq(), sentAt: p.now,
-		indirectAt: p.now + p.health.scale(p.cfg.ProbeTimeout),
-		end:        p.now + period,
-	}
-	p.sendPing(m, p.probe.seq)
+	pr := &probe{target: m, seq: p.nextSeq(), sentAt: p.now, indirectAt: p.now + p.health.scale(p.cfg.ProbeTimeout)}
+	p.probes = append(p.probes, pr)
+	p.sendPing(m, pr.seq)
 }
 
 // sendPing pings m. If m is a suspect, the ping carries the suspicion so that m can
@@ -94,9 +122,7 @@ func (p *Pool) sendPing(m *member, seq sequence) {
 // probeIndirectly asks k other members to ping the target. It also pings the
 // target over a stream, which works where only datagrams are lost.
 func (p *Pool) probeIndirectly(pr *probe) {
-	helpers := p.members.pickRandom(p.cfg.Rand, p.cfg.IndirectChecks, func(m *member) bool {
-		return m.State == Alive && m != pr.target
-	})
+	helpers := p.pickHelpers(pr.target)
 	for _, m := range helpers {
 		p.stats.Probes.Indirect++
 		p.send(m.Addr, appendPingReq(nil, pr.seq, pr.target, !p.cfg.Disable.Health))
@@ -104,20 +130,37 @@ func (p *Pool) probeIndirectly(pr *probe) {
 	pr.pingReqs = len(helpers)
 	if !p.cfg.Disable.StreamProbe {
 		p.stats.Probes.Streams++
-		p.startExchange(exchange{purpose: forProbe, seq: pr.seq, deadline: pr.end}, pr.target.Addr, appendPing(nil, pr.seq, pr.target.Name))
+		x := exchange{purpose: forProbe, seq: pr.seq, deadline: p.timers.probe}
+		p.startExchange(x, pr.target.Addr, appendPing(nil, pr.seq, pr.target.Name))
 	}
 }
 
-// probeFailed handles a period that ended without an ack.
+// pickHelpers returns k random members to ping target. The sender of the latest datagram
+// is among them if possible. After a mass failure, most members that are listed as alive
+// are dead, and their missing nacks would make this member appear slow.
+func (p *Pool) pickHelpers(target *member) []*member {
+	eligible := func(m *member) bool { return m.State == Alive && m != target }
+	helpers := p.members.pickRandom(p.cfg.Rand, p.cfg.IndirectChecks, eligible)
+	i := slices.IndexFunc(p.members.ring, func(m *member) bool { return m.Addr == p.lastSender && eligible(m) })
+	if i >= 0 && len(helpers) > 0 && !slices.Contains(helpers, p.members.ring[i]) && !p.cfg.Disable.Health {
+		helpers[0] = p.members.ring[i]
+	}
+	return helpers
+}
+
+// probeFailed handles a probe that ended without an ack.
 func (p *Pool) probeFailed(pr *probe) {
 	p.stats.Probes.Failed++
 	p.isolated = p.isolated || p.lastContact < pr.sentAt
-	delta := 1
-	if pr.nacks < pr.pingReqs {
-		delta++ // some helpers did not respond either, so this member may be the slow one
+	switch {
+	case pr.nacks > 0: // one round trip in time is proof; the silent helpers may be dead too
+		p.adjustHealth(-1)
+	case pr.pingReqs > 0:
 		traceMissingNacks.Hit()
+		p.adjustHealth(+2)
+	default:
+		p.adjustHealth(+1)
 	}
-	p.adjustHealth(delta)
 	switch m := pr.target; m.State {
 	case Alive:
 		p.markSuspect(m, m.Incarnation, p.self.Name)
@@ -171,11 +214,11 @@ func (p *Pool) appendClaimAboutPinger(control []byte, from netip.AddrPort) []byt
 	return control
 }
 
-// handleAck matches an ack to its ping by sequence number. The ping may belong to the
+// handleAck matches an ack to its ping by sequence number. The ping may belong to a
 // current probe, a relay for another member, or a join's duplicate check.
 func (p *Pool) handleAck(seq sequence) {
-	if p.probe != nil && p.probe.seq == seq {
-		p.probe = nil
+	if pr := p.findProbe(seq); pr != nil {
+		p.probes = slices.DeleteFunc(p.probes, func(other *probe) bool { return other == pr })
 		p.adjustHealth(-1)
 		return
 	}
@@ -194,9 +237,9 @@ func (p *Pool) handleAck(seq sequence) {
 // working.
 func (p *Pool) handleNack(seq sequence) {
 	p.stats.Probes.Nacks++
-	if p.probe != nil && p.probe.seq == seq {
+	if pr := p.findProbe(seq); pr != nil {
 		traceNackReceived.Hit()
-		p.probe.nacks++
+		pr.nacks++
 	}
 }
 
@@ -264,16 +307,16 @@ func (p *Pool) tickRelays() {
 }
 
 // An awareness is the local health multiplier (lifeguard IV-A), a member's estimate
-// of its own slowness. Zero means healthy. The more often a member's probes fail,
+// of its own slowness. Zero means healthy. The more often a member gets no response,
 // the longer it waits before suspecting others:
 //
-//	probe was acked         -1
-//	probe failed            +1
-//	probe missed a nack     +1
-//	refuted a suspicion     +1
+//	probe got an ack or a nack         -1
+//	probe failed, and had no helpers   +1
+//	probe failed, and no helper nacked +2
+//	refuted a suspicion                +1
 //
-// Without the multiplier, a slow member would accuse healthy ones. Lifeguard was
-// designed to prevent these false positives.
+// Without the multiplier, a slow member would accuse healthy ones. The paper adds a point
+// for every failed probe, which also slows down a healthy member whose targets are dead.
 type awareness struct {
 	score int // 0..max
 	max   int

@@ -42,11 +42,11 @@ type Dropped struct {
 
 // Probes counts failure detector activity.
 type Probes struct {
-	Sent     uint64 // direct pings, one in each protocol period
+	Sent     uint64 // direct pings, normally one in each protocol period
 	Indirect uint64 // ping-reqs
 	Streams  uint64 // pings over streams
 	Relayed  uint64 // pings on behalf of other members
-	Failed   uint64 // protocol periods that ended without an ack
+	Failed   uint64 // probes that ended without an ack
 	Nacks    uint64 // nacks received
 }
 

@@ -55,10 +55,10 @@ func (s *suspicion) expiresAt() time.Duration {
 }
 
 // nextActionAt returns when to warn the suspect or, if no warning is pending, when the
-// suspicion expires. A suspect with K confirmations is not warned, because it is almost
-// certainly dead.
+// suspicion expires. Even a suspect with K confirmations is warned, because all its
+// accusers may have been on the other side of a partition that has since healed.
 func (s *suspicion) nextActionAt() time.Duration {
-	if s.warnBefore == 0 || s.warnedAt != Never || s.neededConfirmations > 0 && len(s.accusers) > s.neededConfirmations {
+	if s.warnBefore == 0 || s.warnedAt != Never {
 		return s.expiresAt()
 	}
 	return s.expiresAt() - s.warnBefore

@@ -49,7 +49,7 @@ var (
 var (
 	// The failure detector.
 	traceBuddyPing          = tracepoint.New("swim: includes the suspicion in a ping to the suspect")
-	traceMissingNacks       = tracepoint.New("swim: a probe fails and nacks are missing")
+	traceMissingNacks       = tracepoint.New("swim: a probe fails and no helper sends a nack")
 	traceProbeConfirms      = tracepoint.New("swim: a failed probe confirms a suspicion")
 	traceUnmatchedAck       = tracepoint.New("swim: receives an ack that matches no ping")
 	traceNackReceived       = tracepoint.New("swim: counts a nack")

@@ -27,11 +27,10 @@ type probeTimingChecker struct {
 
 // probeTiming is the state of one agent's failure detector. Times are on the agent's clock.
 type probeTiming struct {
-	stats      swim.Stats // before the current event
-	target     string     // target of the unacked probe, or ""
-	seq        uint32
-	indirectAt time.Duration // when ping-reqs are due; 0 once they are sent
-	periodEnd  time.Duration // when the protocol period ends
+	stats      swim.Stats       // before the current event
+	unacked    []swim.Statement // the pings of this period's probes that have no ack
+	indirectAt time.Duration    // when ping-reqs are due; 0 once they are sent
+	periodEnd  time.Duration    // when the protocol period ends
 
 	receivedFrom netip.AddrPort
 	received     swim.Statement // the ping, ack or ping-req just received
@@ -71,8 +70,8 @@ func controlSection(message []byte) swim.Statement {
 func (c *probeTimingChecker) onMessage(a Agent, cause Cause, from netip.AddrPort, message []byte) {
 	p := c.agents.of(a)
 	s := controlSection(message)
-	if s.Kind == "ack" && s.Seq == p.seq {
-		p.target = ""
+	if s.Kind == "ack" {
+		p.unacked = slices.DeleteFunc(p.unacked, func(ping swim.Statement) bool { return ping.Seq == s.Seq })
 	}
 	if cause == Packet {
 		p.receivedFrom, p.received = from, s
@@ -165,34 +164,33 @@ func (c *probeTimingChecker) checkNacks(a Agent, p *probeTiming, out []sentContr
 	})
 }
 
-// checkProbe checks the steps of the agent's own probe.
+// checkProbe checks the steps of the agent's own probes.
 func (c *probeTimingChecker) checkProbe(a Agent, p *probeTiming, out []sentControl) {
 	name, stats, prev := a.Host().Name(), a.GossipStats(), p.stats
 	p.stats = stats
-	var helpers []netip.AddrPort
-	for _, s := range out {
-		if s.Kind == "ping-req" && !slices.Contains(helpers, s.To) && string(s.Name) == p.target && s.Seq == p.seq {
-			helpers = append(helpers, s.To)
-		}
-	}
-	timedOut := p.target != "" && p.indirectAt > 0 && a.Now() >= p.indirectAt
+	timedOut := len(p.unacked) > 0 && p.indirectAt > 0 && a.Now() >= p.indirectAt
 	if timedOut {
 		p.indirectAt = 0
-		c.checkHelpers(a, p, helpers)
+		for _, ping := range p.unacked {
+			c.checkHelpers(a, ping, out)
+		}
 	}
 	if (stats.Probes.Streams > prev.Probes.Streams) != timedOut {
 		c.Fail(rulePeriod, hostNames(a.Host()), "%s sent a stream ping: %v, but its probe has just timed out: %v", name, !timedOut, timedOut)
 	}
-	shouldFail := p.target != "" && a.Now() >= p.periodEnd
+	shouldFail := len(p.unacked) > 0 && a.Now() >= p.periodEnd
 	if (stats.Probes.Failed > prev.Probes.Failed) != shouldFail {
 		c.Fail(rulePeriod, hostNames(a.Host()), "the probe by %s failed: %v, but its period ends at %v and the time is %v", name, !shouldFail, p.periodEnd, a.Now())
 	}
 	if shouldFail {
-		p.recordAccusation(a, p.target)
-		if m, known := a.Member(p.target); known && m.State == swim.Alive {
-			c.Fail(rulePeriod, []string{name, p.target}, "%s has no ack from %s, but does not suspect it", name, p.target)
+		for _, ping := range p.unacked {
+			target := string(ping.Name)
+			p.recordAccusation(a, target)
+			if m, known := a.Member(target); known && m.State == swim.Alive {
+				c.Fail(rulePeriod, []string{name, target}, "%s has no ack from %s, but does not suspect it", name, target)
+			}
 		}
-		p.target = ""
+		p.unacked = nil
 	}
 	if started := stats.Probes.Sent > prev.Probes.Sent; started && a.Now() < p.periodEnd {
 		c.Fail(rulePeriod, hostNames(a.Host()), "%s starts a probe %v before its period ends", name, p.periodEnd-a.Now())
@@ -205,7 +203,7 @@ func (c *probeTimingChecker) checkProbe(a Agent, p *probeTiming, out []sentContr
 	}
 }
 
-// startProbe records a new probe. A ping to a suspect must carry the suspicion
+// startProbe records the probes of a new period. A ping to a suspect must carry the suspicion
 // (lifeguard IV-C).
 func (c *probeTimingChecker) startProbe(a Agent, p *probeTiming, out []sentControl) {
 	cfg, multiplier := a.Gossip(), time.Duration(p.stats.Health+1)
@@ -214,8 +212,8 @@ func (c *probeTimingChecker) startProbe(a Agent, p *probeTiming, out []sentContr
 		if s.Kind != "ping" {
 			continue
 		}
-		p.target, p.seq = string(s.Name), s.Seq
-		if m, _ := a.Member(p.target); s.To != m.Addr || m.State == swim.Suspect && !containsUpdate(s.Data, swim.Suspect, m.Name) {
+		p.unacked = append(p.unacked, swim.Statement{Name: slices.Clone(s.Name), Seq: s.Seq})
+		if m, _ := a.Member(string(s.Name)); s.To != m.Addr || m.State == swim.Suspect && !containsUpdate(s.Data, swim.Suspect, m.Name) {
 			c.Fail(rulePeriod, []string{a.Host().Name(), m.Name}, "%s lists %+v, but its ping to %v has the wrong address or lacks the suspicion", a.Host().Name(), m, s.To)
 		}
 	}
@@ -223,13 +221,20 @@ func (c *probeTimingChecker) startProbe(a Agent, p *probeTiming, out []sentContr
 
 // checkHelpers checks the members that an agent sends a ping-req to. They must be other
 // live members, and there may be at most IndirectChecks of them.
-func (c *probeTimingChecker) checkHelpers(a Agent, p *probeTiming, helpers []netip.AddrPort) {
+func (c *probeTimingChecker) checkHelpers(a Agent, ping swim.Statement, out []sentControl) {
+	target := string(ping.Name)
+	var helpers []netip.AddrPort
+	for _, s := range out {
+		if s.Kind == "ping-req" && !slices.Contains(helpers, s.To) && string(s.Name) == target && s.Seq == ping.Seq {
+			helpers = append(helpers, s.To)
+		}
+	}
 	eligible := slices.DeleteFunc(a.Members(), func(m swim.Member) bool {
-		return m.State != swim.Alive || m.Name == p.target || m.Name == a.Host().Name()
+		return m.State != swim.Alive || m.Name == target || m.Name == a.Host().Name()
 	})
 	chosen := slices.DeleteFunc(slices.Clone(eligible), func(m swim.Member) bool { return !slices.Contains(helpers, m.Addr) })
 	if want := min(len(eligible), a.Gossip().IndirectChecks); len(chosen) != want || len(helpers) != want {
-		c.Fail(rulePeriod, []string{a.Host().Name(), p.target}, "%s has no ack from %s and sends ping-reqs to %v; %d members are eligible", a.Host().Name(), p.target, helpers, len(eligible))
+		c.Fail(rulePeriod, []string{a.Host().Name(), target}, "%s has no ack from %s and sends ping-reqs to %v; %d members are eligible", a.Host().Name(), target, helpers, len(eligible))
 	}
 }
 
@@ -276,9 +281,10 @@ func (c *probeTimingChecker) checkTimeout(a Agent, timer *suspicionTimer, e *swi
 		timeout = maxTimeout - time.Duration(math.Log(float64(accusers))/math.Log(4)*float64(maxTimeout-minTimeout))
 	}
 	p, elapsed := c.agents.of(a), a.Now()-timer.startedAt
+	probing := slices.ContainsFunc(p.unacked, func(ping swim.Statement) bool { return string(ping.Name) == e.Member })
 	// A late accusation ends the suspicion immediately, or after a final warning to the
 	// suspect.
-	late := elapsed > max(timeout, timer.accusedAt-timer.startedAt+cfg.ProbeTimeout)+10*time.Millisecond && p.target != e.Member && a.Host().Well(timer.startedAtWorld)
+	late := elapsed > max(timeout, timer.accusedAt-timer.startedAt+cfg.ProbeTimeout)+10*time.Millisecond && !probing && a.Host().Well(timer.startedAtWorld)
 	if dead, ok := p.declaredDead[e.Member]; ok && dead >= timer.incarnation {
 		timeout = minTimeout * 9 / 10
 	}

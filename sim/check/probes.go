@@ -15,7 +15,7 @@ var (
 	ruleSequenceNumber = NewRule("acks carry the requester's sequence number", "swim 3.1",
 		"A member that pings on behalf of another forwards the ack with the sequence number of the ping-req.")
 	ruleHealth = NewRule("local health tracks probe results", "lifeguard IV-A",
-		"The local health multiplier increases with each failed probe, missed nack and refuted suspicion, and decreases with each ack.")
+		"The local health multiplier decreases with each probe that gets an ack or a nack, and increases with each other probe and each refuted suspicion.")
 	ruleRoundRobin = NewRule("members are probed round-robin", "swim 4.3",
 		"Members are probed in the order of a shuffled list, so each is probed within 2n-1 protocol periods.")
 	ruleSuspicion = NewRule("every suspicion expires", "swim 4.2, lifeguard IV-B",
@@ -32,17 +32,26 @@ type probeChecker struct {
 
 // detectorState is the observed state of one agent's failure detector.
 type detectorState struct {
-	seq           uint32 // sequence number of its latest probe
-	inFlight      bool   // that probe has neither succeeded nor failed
-	acked         bool   // the current message acked it
-	nacks         int    // received for that probe
-	priorPingReqs uint64 // total ping-reqs sent before that probe
-	prevStats     swim.Stats
+	probes    []sentProbe // the probes that have neither succeeded nor failed
+	acked     bool        // the current message acked one
+	prevStats swim.Stats
 
 	requests          [128]pingID // ring buffer of received pings and ping-reqs
 	numRequests       int         // total number received
 	periodsSinceProbe []int       // by host number: periods since it was last probed
 	suspects          []suspicion // by host number
+}
+
+// sentProbe is a probe that is waiting for its ack.
+type sentProbe struct {
+	seq        uint32
+	hasHelpers bool
+	nacked     bool
+}
+
+// probe returns the index in d.probes of the probe with that sequence number, or -1.
+func (d *detectorState) probe(seq uint32) int {
+	return slices.IndexFunc(d.probes, func(p sentProbe) bool { return p.seq == seq })
 }
 
 // pingID identifies a ping or a ping-req.
@@ -67,12 +76,12 @@ func (c *probeChecker) onMessage(a Agent, from netip.AddrPort, message []byte) {
 			d.requests[d.numRequests%len(d.requests)] = pingID{from, s.Seq}
 			d.numRequests++
 		case "ack":
-			if d.inFlight && s.Seq == d.seq {
-				d.inFlight, d.acked = false, true
+			if i := d.probe(s.Seq); i >= 0 {
+				d.probes, d.acked = slices.Delete(d.probes, i, i+1), true
 			}
 		case "nack":
-			if d.inFlight && s.Seq == d.seq {
-				d.nacks++
+			if i := d.probe(s.Seq); i >= 0 {
+				d.probes[i].nacked = true
 			}
 		}
 		return // a message has at most one such section, at its start
@@ -92,33 +101,33 @@ func (c *probeChecker) Gossiped(a Agent, packets []swim.Packet) {
 	}
 	c.checkReplies(a, d, packets)
 	if stats.Places.Updates > prev.Places.Updates && !acked {
-		c.Fail(ruleAck, hostNames(h), "%s records a round-trip time, but has no ack for probe %d", h.Name(), d.seq)
+		c.Fail(ruleAck, hostNames(h), "%s records a round-trip time, but has no ack for a probe", h.Name())
 	}
-	failed := stats.Probes.Failed > prev.Probes.Failed
-	c.checkHealth(a, d, stats, prev, acked, failed)
-	if failed {
-		if !d.inFlight {
-			c.Fail(ruleAck, hostNames(h), "probe %d by %s failed, although it was acked", d.seq, h.Name())
+	if stats.Probes.Indirect > prev.Probes.Indirect {
+		for _, p := range packets {
+			if s := controlSection(p.Data); s.Kind == "ping-req" && d.probe(s.Seq) >= 0 {
+				d.probes[d.probe(s.Seq)].hasHelpers = true
+			}
 		}
-		d.inFlight = false
 	}
-	if stats.Probes.Sent == prev.Probes.Sent {
+	var failed []sentProbe
+	numFailed, started := int(stats.Probes.Failed-prev.Probes.Failed), stats.Probes.Sent > prev.Probes.Sent
+	if numFailed > 0 || started { // the period has ended
+		failed, d.probes = d.probes, nil
+	}
+	if numFailed != len(failed) {
+		c.Fail(ruleAck, hostNames(h), "%d probes by %s failed, but %d had no ack", numFailed, h.Name(), len(failed))
+	}
+	c.checkHealth(a, stats, prev, acked, failed)
+	if !started {
 		return
 	}
-	if d.inFlight {
-		c.Fail(ruleAck, hostNames(h), "%s has no ack for probe %d, but the probe did not fail", h.Name(), d.seq)
-	}
-	d.inFlight, d.nacks = true, 0
-	var target string
 	for _, p := range packets {
-		for s := range swim.Inspect(p.Data) {
-			if s.Kind == "ping" {
-				d.seq, target = s.Seq, string(s.Name)
-			}
-			break
+		if s := controlSection(p.Data); s.Kind == "ping" {
+			d.probes = append(d.probes, sentProbe{seq: s.Seq})
+			c.checkRoundRobin(a, d, string(s.Name))
 		}
 	}
-	c.checkRoundRobin(a, d, target)
 }
 
 // checkReplies checks that every ack or nack that an agent sends carries the sequence
@@ -135,28 +144,33 @@ func (c *probeChecker) checkReplies(a Agent, d *detectorState, packets []swim.Pa
 	}
 }
 
-// checkHealth checks the local health multiplier (lifeguard IV-A). It increases with
-// each failed probe, once more if a ping-req got no nack, and with each refuted
-// suspicion. It decreases with each acked probe.
-func (c *probeChecker) checkHealth(a Agent, d *detectorState, stats, prev swim.Stats, acked, failed bool) {
-	change := int(stats.Refuted - prev.Refuted)
-	switch {
-	case acked && change > 0:
+// checkHealth checks the local health multiplier (lifeguard IV-A). It decreases with
+// each probe that gets an ack or a nack. It increases with each other probe, once more
+// if that probe had helpers, and with each refuted suspicion.
+func (c *probeChecker) checkHealth(a Agent, stats, prev swim.Stats, acked bool, failed []sentProbe) {
+	want, refuted := prev.Health, int(stats.Refuted-prev.Refuted)
+	add := func(change int) { want = min(max(want+change, 0), swim.DefaultLAN().AwarenessMax) }
+	if acked && refuted > 0 {
 		return // at the limits, the result depends on which came first
-	case acked:
-		change--
-	case failed:
-		change++
-		if uint64(d.nacks) < stats.Probes.Indirect-d.priorPingReqs {
-			change++
+	}
+	add(refuted)
+	if acked {
+		add(-1)
+	}
+	for _, p := range failed {
+		switch {
+		case p.nacked:
+			add(-1)
+		case p.hasHelpers:
+			add(+2)
+		default:
+			add(+1)
 		}
 	}
-	if stats.Probes.Sent > prev.Probes.Sent {
-		d.priorPingReqs = stats.Probes.Indirect
-	}
-	if want := min(max(prev.Health+change, 0), swim.DefaultLAN().AwarenessMax); stats.Health != want {
+	if stats.Health != want {
 		c.Fail(ruleHealth, hostNames(a.Host()),
-			"the local health multiplier of %s went from %d to %d, want %d (acked %v, failed %v, refuted %d)", a.Host().Name(), prev.Health, stats.Health, want, acked, failed, stats.Refuted-prev.Refuted)
+			"the local health multiplier of %s went from %d to %d, want %d (acked %v, failed %d, refuted %d)",
+			a.Host().Name(), prev.Health, stats.Health, want, acked, len(failed), refuted)
 	}
 }
 
