@@ -25,7 +25,8 @@ const (
 	// MaxStream is the maximum size of a message on a stream. The driver must not read
 	// more.
 	MaxStream = 64 << 20
-	// MaxMembers is the maximum number of members that a Pool tracks, in any state.
+	// MaxMembers is the maximum number of members that a Pool tracks, in any state. At
+	// the limit, the members that failed or left longest ago are reaped early.
 	MaxMembers = 1 << 16
 	// Never is the deadline of a Pool that has no pending timers.
 	Never = time.Duration(1<<63 - 1)

@@ -89,7 +89,8 @@
 //   - Once a member has been reaped (removed from the member list), it is not added
 //     again by peers that reap it slightly later.
 //   - All memory use is bounded: members, names, tags, queued updates, relayed pings
-//     and stream exchanges. Anything over a limit is dropped and counted in [Stats].
+//     and stream exchanges. Anything over a limit is dropped and counted in [Stats],
+//     except that a new member displaces those that failed or left longest ago.
 //
 // # Source layout
 //
@@ -102,7 +103,7 @@
 //	  joining                           join.go         Join, handleJoinRequest
 //	  rejecting new members             admission.go    checkAdmission
 //	  leaving                           leave.go        Leave, ForceLeave
-//	  reaping                           members.go      tickReap
+//	  reaping                           members.go      tickReap, evictOldest
 //
 //	Dissemination
 //	  applying a claim about a member   update.go       applyUpdate

@@ -1,6 +1,7 @@
 package swim
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -172,7 +173,7 @@ func (p *Pool) tickReap() {
 		return
 	}
 	p.timers.reap = Never
-	reaped := p.members.remove(func(m *member) bool {
+	p.reap(func(m *member) bool {
 		if m.State.Live() {
 			return false
 		}
@@ -182,7 +183,27 @@ func (p *Pool) tickReap() {
 		p.scheduleReap(m)
 		return false
 	})
-	for _, m := range reaped {
+}
+
+// evictionBatch is the number of members that a full pool evicts at once. Eviction scans
+// and sorts the member list, so the following insertions share that cost.
+const evictionBatch = 256
+
+// evictOldest reaps the members that failed or left longest ago, to make room for new
+// ones.
+func (p *Pool) evictOldest() {
+	departed := slices.DeleteFunc(slices.Clone(p.members.ring), func(m *member) bool { return m.State.Live() })
+	slices.SortStableFunc(departed, func(a, b *member) int { return cmp.Compare(a.stateChangedAt, b.stateChangedAt) })
+	oldest := make(map[*member]bool)
+	for _, m := range departed[:min(len(departed), evictionBatch)] {
+		oldest[m] = true
+	}
+	p.reap(func(m *member) bool { return oldest[m] })
+}
+
+// reap removes the members that satisfy shouldReap, and everything known about them.
+func (p *Pool) reap(shouldReap func(*member) bool) {
+	for _, m := range p.members.remove(shouldReap) {
 		p.queue.drop(m.Name)
 		p.coordinates.Forget(m.Name)
 		p.trace(traceMemberReaped, m, m.State, m.stateChangedAt)

@@ -134,7 +134,11 @@ func (p *Pool) merge(sections []section) {
 func (p *Pool) mergeRecord(r record, sender []byte) {
 	m := p.members.byName[string(r.Name)]
 	if !r.state.Live() && m == nil {
-		p.addDeadOrLeft(r)
+		// The room that evictOldest makes is for live members. Otherwise a nearly full pool
+		// would relearn the members that it has evicted from peers that still have them.
+		if len(p.members.byName) < MaxMembers-evictionBatch {
+			p.addDeadOrLeft(r)
+		}
 		return
 	}
 	c := r.claim

@@ -83,11 +83,15 @@ func (p *Pool) sharesProtocol(c claim) bool {
 	return ok
 }
 
-// addMember adds a previously unknown member. It returns nil if the pool is full.
+// addMember adds a previously unknown member. It returns nil if the pool is full of live
+// members.
 func (p *Pool) addMember(c claim) *member {
-	if len(p.members.byName) >= MaxMembers {
+	if p.members.live >= MaxMembers {
 		p.stats.Dropped.Full++
 		return nil
+	}
+	if len(p.members.byName) >= MaxMembers {
+		p.evictOldest()
 	}
 	m := &member{description: newDescription(c), State: c.state, Incarnation: c.incarnation, stateChangedAt: p.now}
 	p.members.insert(m, p.cfg.Rand)
