@@ -69,3 +69,15 @@ Latency is measured for one member that stops in an otherwise healthy pool, unti
 the first member declares it failed and until all members know. "published" is
 the paper's time until all know, relative to SWIM with a = 5.
 `
+
+const massFailureNotes = `
+Notes
+
+The members stop at the same instant and send nothing more, which to the survivors
+is the same as a network partition. The time is measured at one survivor, as a
+leader would see it. "ours" is the median with the default settings, and "slowest"
+is the worst trial. "SWIM" is the median without Lifeguard and its longer suspicion
+timeouts, and with one probe per period. There are no published figures.
+
+Three survivors cannot supply the four accusers that the shortest timeout needs.
+`

@@ -19,7 +19,7 @@ func TestTables(t *testing.T) {
 			continue // too few trials to divide by 50; it has its own test
 		}
 		t.Run(table.Name, func(t *testing.T) {
-			if table.Name == "swim-detection" || table.Name == "swim-load" {
+			if table.Name == "swim-detection" || table.Name == "swim-load" || table.Name == "mass-failure" {
 				testdepth.SkipUnlessFull(t, "it simulates large groups for a long time")
 			}
 			t.Parallel()
