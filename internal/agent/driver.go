@@ -117,11 +117,11 @@ func (d *driver) deliverResponses(e server.Effects) {
 // receive passes a message from another server to the core. It blocks while the loop is
 // busy, which applies backpressure to the sender.
 func (d *driver) receive(ctx context.Context, from raft.NodeID, b server.PeerBody) error {
-	return d.Post(ctx, func(now time.Duration) { d.core.ReceivePeer(now, from, b) })
+	return d.PostUrgent(ctx, func(now time.Duration) { d.core.ReceivePeer(now, from, b) })
 }
 
 func (d *driver) persisted(id raft.WriteID) {
-	d.Post(context.Background(), func(now time.Duration) { d.core.Persisted(now, id) })
+	d.PostUrgent(context.Background(), func(now time.Duration) { d.core.Persisted(now, id) })
 }
 
 func (d *driver) snapshotSaved(meta raft.SnapshotMeta, err error) (first raft.Index) {

@@ -35,6 +35,7 @@ var ErrStopped = errors.New("the agent is stopping")
 type Loop struct {
 	Clock
 	inbox    chan event
+	urgent   chan event              // see PostUrgent
 	batched  chan event              // see PostBatched
 	Tick     func(now time.Duration) // called when the core's deadline has passed
 	Deadline func() time.Duration    // returns the core's deadline
@@ -60,7 +61,8 @@ const (
 
 // New returns a loop. Set Tick, Deadline and Flush before calling Run.
 func New(c Clock) *Loop {
-	return &Loop{Clock: c, inbox: make(chan event, inboxSize), batched: make(chan event, inboxSize), Done: make(chan struct{})}
+	queue := func() chan event { return make(chan event, inboxSize) }
+	return &Loop{Clock: c, inbox: queue(), urgent: queue(), batched: queue(), Done: make(chan struct{})}
 }
 
 // Run processes events until ctx is canceled.
@@ -72,6 +74,8 @@ func (l *Loop) Run(ctx context.Context) {
 	batched := l.batched // nil while an event is held, so that the others do not wake the loop
 	for {
 		select {
+		case f := <-l.urgent:
+			f(l.Now())
 		case f := <-l.inbox:
 			l.runBurst(f, l.inbox)
 		case held = <-batched:
@@ -79,6 +83,9 @@ func (l *Loop) Run(ctx context.Context) {
 		case <-timer.C:
 		case <-ctx.Done():
 			return
+		}
+		if len(l.urgent) > 0 {
+			l.runBurst(<-l.urgent, l.urgent)
 		}
 		if held != nil && l.HoldUntil() <= l.Now() {
 			l.runBurst(held, l.batched)
@@ -119,6 +126,12 @@ func (l *Loop) runBurst(first event, queue <-chan event) {
 // the loop stops, and the error indicates which.
 func (l *Loop) Post(ctx context.Context, f func(now time.Duration)) error {
 	return l.post(ctx, l.inbox, f)
+}
+
+// PostUrgent is like Post, but f overtakes the backlog of other events, and runs before the
+// next Tick. A timeout therefore does not expire while the message that it awaits is queued.
+func (l *Loop) PostUrgent(ctx context.Context, f func(now time.Duration)) error {
+	return l.post(ctx, l.urgent, f)
 }
 
 // PostBatched is like Post, but f waits until the time that HoldUntil returns, and then

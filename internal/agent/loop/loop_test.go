@@ -57,3 +57,29 @@ func TestSlowEventsDoNotDelayEffects(t *testing.T) {
 		}
 	})
 }
+
+// A loop that has fallen behind must see its peers' messages before it decides that they
+// are silent, however many other events are queued.
+func TestUrgentEventsRunBeforeBacklogAndTick(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := New(NewClock())
+		ctx, cancel := context.WithCancel(t.Context())
+		others, urgent := 0, 0
+		l.Flush = func(time.Duration) {}
+		l.Deadline = func() time.Duration { return 0 }
+		l.Tick = func(time.Duration) {
+			if ctx.Err() == nil && (urgent != 10 || others > burstSize+1) {
+				t.Errorf("%d urgent and %d other events ran before Tick, want 10 and at most one burst", urgent, others)
+			}
+			cancel()
+		}
+		for l.TryPost(func(time.Duration) { others++ }) {
+		}
+		for range 10 {
+			if err := l.PostUrgent(ctx, func(time.Duration) { urgent++ }); err != nil {
+				t.Fatal(err)
+			}
+		}
+		l.Run(ctx)
+	})
+}
