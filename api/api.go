@@ -19,7 +19,9 @@ import (
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/gather"
 	"praetor/internal/lib/inprocess"
+	"praetor/internal/lib/pace"
 	"praetor/internal/lib/progress"
+	"praetor/internal/state"
 	"praetor/kv"
 )
 
@@ -141,6 +143,11 @@ func New(cfg Config) *API {
 	a.router = newRouter(a.statusRoutes(), a.kvRoutes(), a.sessionRoutes(), a.txnRoutes(), a.catalogRoutes(), a.overviewRoutes(), a.healthRoutes(), a.queryRoutes(),
 		a.agentRoutes(), a.diagnosisRoutes(), a.agentLogRoutes(), a.eventRoutes(), a.agentServiceRoutes(), a.agentCheckRoutes(),
 		a.agentHealthRoutes(), a.operatorRoutes(), a.autopilotRoutes(), a.keyringRoutes(), a.coordinateRoutes(), a.snapshotRoutes(), a.historyRoutes(), a.aclRoutes())
+	for _, r := range a.router.all {
+		if cfg.Store != nil && !r.local {
+			r.reads, r.writes, r.background = pace.NewLane(), pace.NewLane(), pace.NewLane()
+		}
+	}
 	a.cache = cache.New[string, *inprocess.Response](cfg.Context, cacheLimits, cfg.Jitter)
 	a.cache.ServersLostAt = cfg.ServersLostAt
 	return a
@@ -217,6 +224,9 @@ func (a *API) callHandler(c *call, route *route, m method, useCache bool) (any, 
 	}
 	if err := checkTenant(c.r.Header); err != nil {
 		return nil, err
+	}
+	if c.lane, c.chunkLane = route.laneFor(c), route.background; !c.lane.Enter() {
+		return nil, state.ErrBusy
 	}
 	if isRead(c.r.Method) && c.r.ContentLength != 0 {
 		// No handler needs this body, but net/http detects a client disconnect only

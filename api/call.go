@@ -12,6 +12,7 @@ import (
 	"praetor/internal/acl"
 	"praetor/internal/lib/early"
 	"praetor/internal/lib/gather"
+	"praetor/internal/lib/pace"
 	"praetor/internal/lib/progress"
 	"praetor/internal/lib/redact"
 	"praetor/internal/lib/wire"
@@ -30,6 +31,10 @@ type call struct {
 	bodyBytes   []byte // the request body, once it has been read
 
 	waited bool // the request blocked, so it is excluded from latency metrics
+
+	lane      *pace.Lane // paces the request at its start and after each wait
+	chunkLane *pace.Lane // paces the chunks of a long response
+	slot      *pace.Lane // the lane in which the response's encoding holds a slot, or nil
 
 	chunks chunkWriter  // sends a long response in chunks
 	gzip   *gzip.Writer // nil unless the response is compressed

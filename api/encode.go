@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"praetor/internal/lib/pace"
 	"praetor/kv"
 )
 
@@ -26,15 +27,19 @@ func (c *call) encode(status int, v any) int {
 	if c.params.flag("pretty") || !canDetectEnd(c.r) {
 		out = nil
 	}
+	c.acquire(c.lane)
+	defer c.release()
 	b, err := appendValue((*buf)[:0], v, out)
 	*buf = b
+	if err == nil && c.params.flag("pretty") {
+		b = indentJSON(b)
+	}
+	c.release()
 	switch {
 	case err != nil && out.started():
 		panic(http.ErrAbortHandler) // the client must not mistake a partial response for a complete one
 	case err != nil:
 		return writeError(c.w, c.r, err)
-	case c.params.flag("pretty"):
-		b = indentJSON(b)
 	}
 	if !out.started() {
 		c.writeHeader(status, len(b))
@@ -42,6 +47,12 @@ func (c *call) encode(status int, v any) int {
 	c.write(b)
 	return status
 }
+
+// acquire takes a slot in l for encoding the response.
+func (c *call) acquire(l *pace.Lane) { l.Acquire(); c.slot = l }
+
+// release returns the slot, if c holds one. A write may block for minutes, so it holds none.
+func (c *call) release() { c.slot.Release(); c.slot = nil }
 
 // jsonContentType is shared by all responses, to save an allocation.
 var jsonContentType = []string{"application/json"}
@@ -103,6 +114,7 @@ func (w *chunkWriter) flush(b []byte) []byte {
 	if w == nil || len(b) < chunkSize {
 		return b
 	}
+	w.call.release()
 	if !w.headerSent {
 		w.headerSent = true
 		w.call.writeHeader(w.status, -1)
@@ -110,6 +122,8 @@ func (w *chunkWriter) flush(b []byte) []byte {
 	if w.call.write(b) != nil {
 		panic(http.ErrAbortHandler) // encoding the rest would be wasted
 	}
+	w.call.chunkLane.Wait()
+	w.call.acquire(w.call.chunkLane)
 	return b[:0]
 }
 

@@ -19,7 +19,7 @@ import (
 
 // A readFunc computes a result and its index from a view. If w is not nil, the function
 // must register w on all the data it reads, because only changes to that data wake a
-// blocking query.
+// blocking query. It must not block.
 type readFunc func(v *state.View, w *radix.Waiter) (value any, index uint64)
 
 // Wait times for blocking queries.
@@ -43,7 +43,7 @@ func (a *API) read(c *call, eval readFunc) (any, error) {
 	if _, err := a.viewForRead(c); err != nil {
 		return nil, err
 	}
-	value, index, err := a.evalBlocking(c, a.withAuthorization(c, eval))
+	value, index, err := a.evalBlocking(c, a.withAuthorization(c, c.withSlot(eval)))
 	if r, ok := value.(abortRead); ok {
 		err = r.error
 	}
@@ -59,6 +59,19 @@ func (a *API) read(c *call, eval readFunc) (any, error) {
 	}
 	a.setReadHeaders(c, index)
 	return value, nil
+}
+
+// withSlot wraps eval so that it holds a slot. It skips a request that was canceled in the
+// queue, so that clients that time out and retry cannot keep a server overloaded.
+func (c *call) withSlot(eval readFunc) readFunc {
+	return func(v *state.View, w *radix.Waiter) (any, uint64) {
+		waited := c.lane.Acquire()
+		defer c.lane.Release()
+		if waited && c.r.Context().Err() != nil {
+			return abortRead{c.r.Context().Err()}, 0
+		}
+		return eval(v, w)
+	}
 }
 
 // isEmpty reports whether the result of a read contains no data.
@@ -88,6 +101,7 @@ func (a *API) viewForRead(c *call) (_ *state.View, err error) {
 	} else if c.mode, err = state.AdmitRead(c.r.Context(), a.cfg.Store, mode, maxStale); err != nil {
 		return nil, err
 	}
+	c.lane.Wait() // a new leader releases all waiting reads at once
 	return a.cfg.Store.View(), nil
 }
 
@@ -183,10 +197,13 @@ func (a *API) await(c *call, poll func() (changed <-chan struct{}, done bool)) e
 	for !done {
 		select {
 		case <-changed:
+			c.lane.Wait()
 			changed, done = poll()
 		case <-timeout.C:
+			c.lane.Wait()
 			return nil
 		case <-progress.UntilHangup(c.w, c.r).Done():
+			c.lane.Wait()              // all the queries of an agent end with its connection
 			return c.r.Context().Err() // nil if the client may still be waiting for a response
 		}
 	}
@@ -225,6 +242,7 @@ var modeNames = [...]string{state.Default: "leader", state.Stale: "stale", state
 // Invalidf error along with the result.
 func (a *API) submit(c *call, cmd []byte) (state.Result, error) {
 	res, err := a.cfg.Store.Write(access.WithWriter(c.r.Context(), c.caller), cmd)
+	c.lane.Wait() // writes commit in batches
 	if err == nil && res.Err != "" {
 		err = Invalidf("%s", res.Err)
 	}

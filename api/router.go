@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"praetor/internal/lib/pace"
 )
 
 // A handler serves one request. The returned value becomes the response body (see
@@ -38,6 +40,11 @@ type route struct {
 	missing       string   // if set, the error for a path that has no name after the prefix
 	methods       []method
 	stats         *routeStats // request metrics
+
+	// A server paces the requests of each route separately, so that a flood of one kind does
+	// not delay the others. The lanes are nil on a client agent and for a local route.
+	reads, writes *pace.Lane
+	background    *pace.Lane // blocking queries, and the rest of a long response
 }
 
 // The values of route.missing, in which * stands for the route's prefix.
@@ -66,6 +73,17 @@ func (r *route) method(name string) (method, bool) {
 		return method{}, false
 	}
 	return r.methods[i], true
+}
+
+// laneFor returns the lane in which c waits for a processor.
+func (r *route) laneFor(c *call) *pace.Lane {
+	switch {
+	case !isRead(c.r.Method):
+		return r.writes
+	case c.params.has("index"):
+		return r.background
+	}
+	return r.reads
 }
 
 // allow returns the value of the Allow header.

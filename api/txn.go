@@ -79,6 +79,8 @@ func (a *API) txn(c *call) (any, error) {
 			c.recordFiltered(!v.KV.Hides(op.Entry.Key, c.caller.MayReadKeysFrom))
 		}
 	}
+	c.lane.Acquire()
+	defer c.lane.Release()
 	out := v.ReadTxn(ops)
 	// A server that has not caught up since its restart cannot report data as absent.
 	if len(out.Errors) > 0 || len(out.Results) < len(ops) {

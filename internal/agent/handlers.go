@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"praetor/api"
@@ -13,6 +14,8 @@ import (
 	"praetor/internal/agent/lookup"
 	"praetor/internal/agent/transport"
 	"praetor/internal/lib/inprocess"
+	"praetor/internal/lib/pace"
+	"praetor/internal/state"
 	"praetor/ui"
 )
 
@@ -63,9 +66,27 @@ func (a *serverAgent) serverPortHandler() http.Handler {
 		onlyIf(a.aclGuard == nil, func(h http.Handler) http.Handler { return transport.WithoutACLs(a.aclRefusal, h) }),
 		// Serves probes, and tells the agent if there is no leader.
 		func(h http.Handler) http.Handler { return transport.ReportLeader(a.leaderAndAge, h) },
+		// Keeps a flood of requests from delaying Raft.
+		withPacing,
 		// Resolves and exports tokens.
 		onlyIf(a.aclGuard != nil, a.aclGuard.InternalHandler),
 	}, transport.Handler(http.HandlerFunc(a.routes.ServeForwarded), a.cluster, lookups))
+}
+
+// withPacing paces the requests that only the server port serves. The API paces its own.
+func withPacing(h http.Handler) http.Handler {
+	reads, writes := pace.NewLane(), pace.NewLane()
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		lane := reads
+		if r.Method != http.MethodGet {
+			lane = writes
+		}
+		if strings.HasPrefix(r.URL.Path, "/v1/") || lane.Enter() {
+			h.ServeHTTP(w, r)
+		} else {
+			http.Error(w, state.ErrBusy.Error(), http.StatusTooManyRequests)
+		}
+	})
 }
 
 // leaderAndAge returns the leader's address, or "", and how long it has been known.

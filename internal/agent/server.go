@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"time"
 
+	"praetor/api"
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/federation"
 	"praetor/internal/agent/limit"
@@ -150,6 +151,7 @@ func (a *serverAgent) serverConfig() server.Config {
 		Raft: raftCfg, Gossip: a.gossipConfig(),
 		DiscoveryTimeout: 3 * join.StaggerDelay, // long enough to skip two unresponsive join targets
 		HoldTimeout:      a.cfg.Raft.LeaderWait,
+		MaxRequests:      server.DefaultMaxRequests + max(0, a.cfg.Limits.BlockingQueries-api.DefaultMaxWaiting), // all may await one barrier
 		SnapshotEntries:  reloadable.SnapshotEntries, SnapshotInterval: reloadable.SnapshotInterval,
 		History:   server.HistoryConfig{Disabled: !a.cfg.History.Enabled, Limits: a.cfg.History.Limits()},
 		WallClock: func(time.Duration) time.Time { return time.Now() },

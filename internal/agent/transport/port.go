@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"praetor/internal/agent/transport/mux"
 	"praetor/internal/agent/trust"
 	"praetor/internal/header"
+	"praetor/internal/lib/pace"
 	"praetor/internal/lib/panics"
 	"praetor/internal/lib/progress"
 	"praetor/internal/lib/wire"
@@ -63,9 +65,10 @@ type Port struct {
 	httpServer *http.Server
 	log        *slog.Logger
 
-	forwarded  *handoffListener
-	slots      chan struct{} // semaphore for all connections
-	agentSlots chan struct{} // semaphore for connections that forward requests
+	forwarded       *handoffListener
+	streams, frames *pace.Lane // pace the reading of HTTP/2 and of package mux
+	maxConns        int
+	agentSlots      chan struct{} // semaphore for connections that forward requests
 
 	draining   context.Context // canceled by Drain
 	startDrain context.CancelFunc
@@ -73,7 +76,13 @@ type Port struct {
 
 	mu          sync.Mutex
 	conns       map[net.Conn]struct{}
+	pending     []pendingConn // the conns that have not completed their handshake, oldest first
 	fullWarning limit.Warning
+}
+
+type pendingConn struct {
+	conn     net.Conn
+	isServer bool // see Gate.IsServer
 }
 
 // NewPort returns a Port that accepts connections from l. conns limits the number of
@@ -90,7 +99,9 @@ func NewPort(l net.Listener, conns int, h http.Handler, receive func(context.Con
 	p := &Port{
 		listener: l, gate: openGate{}, receive: receive, log: log, handler: h, httpServer: s,
 		forwarded:  newHandoffListener(l.Addr()),
-		slots:      make(chan struct{}, conns),
+		streams:    pace.NewLane(),
+		frames:     pace.NewLane(),
+		maxConns:   conns,
 		agentSlots: make(chan struct{}, conns-min(ReservedConns, conns/4)),
 		conns:      map[net.Conn]struct{}{},
 	}
@@ -109,12 +120,13 @@ func (p *Port) Run(ctx context.Context) {
 		if c == nil {
 			return
 		}
-		select {
-		case p.slots <- struct{}{}:
+		excess := p.track(c)
+		if excess != nil {
+			p.warnFull(excess, p.maxConns)
+			excess.Close()
+		}
+		if excess != c {
 			go p.serve(ctx, c)
-		default:
-			p.warnFull(c, cap(p.slots))
-			c.Close()
 		}
 	}
 }
@@ -139,16 +151,37 @@ func (p *Port) close() {
 	p.httpServer.Close()
 }
 
-// track registers c so that p.close closes it.
-func (p *Port) track(c net.Conn) (untrack func()) {
+// track registers a new connection, and returns the one to close if the port is full.
+// That is c itself, unless c comes from a server's address. It then displaces the oldest
+// connection that has not completed its handshake, preferably one from another address.
+func (p *Port) track(c net.Conn) (excess net.Conn) {
+	isServer := p.gate.IsServer(c.RemoteAddr())
 	p.mu.Lock()
-	p.conns[c] = struct{}{}
-	p.mu.Unlock()
+	defer p.mu.Unlock()
+	if len(p.conns) >= p.maxConns {
+		if !isServer || len(p.pending) == 0 {
+			return c
+		}
+		i := max(0, slices.IndexFunc(p.pending, func(c pendingConn) bool { return !c.isServer }))
+		excess = p.pending[i].conn
+		p.pending = slices.Delete(p.pending, i, i+1)
+		delete(p.conns, excess)
+	}
+	p.conns[c], p.pending = struct{}{}, append(p.pending, pendingConn{c, isServer})
+	return excess
+}
+
+// endHandshake keeps c from being displaced, and returns a function that unregisters it.
+func (p *Port) endHandshake(c net.Conn) (untrack func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if i := slices.IndexFunc(p.pending, func(other pendingConn) bool { return other.conn == c }); i >= 0 {
+		p.pending = slices.Delete(p.pending, i, i+1)
+	}
 	return func() {
 		p.mu.Lock()
+		defer p.mu.Unlock()
 		delete(p.conns, c)
-		p.mu.Unlock()
-		<-p.slots
 	}
 }
 
@@ -167,8 +200,8 @@ func (p *Port) admit(c net.Conn) (release func(), err error) {
 
 // serve determines which protocol a connection uses and serves it.
 func (p *Port) serve(ctx context.Context, raw net.Conn) {
-	untrack := p.track(raw)
 	c, caller, err := p.gate.Accept(raw)
+	untrack := p.endHandshake(raw)
 	if err != nil {
 		untrack()
 		raw.Close()
@@ -184,7 +217,7 @@ func (p *Port) serve(ctx context.Context, raw net.Conn) {
 	}
 	if err == nil && caller.Protocol == portHTTP {
 		c.SetReadDeadline(time.Time{})
-		p.forwarded.handOff(&handoffConn{Conn: c, r: r, onClose: untrack, foreign: caller.Foreign})
+		p.forwarded.handOff(&handoffConn{Conn: c, r: r, onClose: untrack, foreign: caller.Foreign, lane: p.streams})
 		return
 	} else if err == nil {
 		err = p.serveFrames(ctx, c, r, caller)
@@ -207,7 +240,7 @@ func (p *Port) serveFrames(ctx context.Context, c net.Conn, r *bufio.Reader, cal
 	case kind == portMux:
 		p.busy.Add(1)
 		defer p.busy.Add(-1)
-		return mux.Serve(context.WithValue(ctx, foreignKey{}, caller.Foreign), c, p.handler, p.draining.Done(), p.log)
+		return mux.Serve(context.WithValue(ctx, foreignKey{}, caller.Foreign), c, p.handler, p.frames, p.draining.Done(), p.log)
 	}
 	return fmt.Errorf("unknown protocol byte %#x", caller.Protocol)
 }
@@ -307,10 +340,15 @@ type handoffConn struct {
 	once    sync.Once
 	onClose func()
 	foreign bool // see trust.Caller.Foreign
+	lane    *pace.Lane
 }
 
-// Read implements net.Conn.
-func (c *handoffConn) Read(b []byte) (int, error) { return c.r.Read(b) }
+// Read implements net.Conn. net/http reads one frame at a time, and starts a goroutine for
+// each request, so this paces their arrival.
+func (c *handoffConn) Read(b []byte) (int, error) {
+	defer c.lane.Wait()
+	return c.r.Read(b)
+}
 
 // Close implements net.Conn.
 func (c *handoffConn) Close() error {

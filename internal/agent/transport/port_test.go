@@ -7,8 +7,10 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"praetor/internal/lib/wire"
 	"praetor/internal/server"
@@ -28,7 +30,7 @@ func TestFullPortStillAcceptsLeader(t *testing.T) {
 		return nil
 	}, slog.New(slog.DiscardHandler))
 	for range MaxAgentConns {
-		p.slots <- struct{}{}
+		p.conns[newUnusedConn()] = struct{}{}
 		p.agentSlots <- struct{}{}
 	}
 	go p.Run(t.Context())
@@ -64,7 +66,7 @@ func TestFullPortLogsTotalLimit(t *testing.T) {
 	defer logs.Close()
 	p := NewPort(l, 8, http.NotFoundHandler(), nil, slog.New(slog.NewTextHandler(w, nil)))
 	for range 8 {
-		p.slots <- struct{}{}
+		p.conns[newUnusedConn()] = struct{}{}
 	}
 	go p.Run(t.Context())
 	c, err := net.Dial("tcp", l.Addr().String())
@@ -75,4 +77,58 @@ func TestFullPortLogsTotalLimit(t *testing.T) {
 	if line, err := bufio.NewReader(logs).ReadString('\n'); !strings.Contains(line, " limit=8 ") {
 		t.Errorf("logged %q, %v; want a warning with limit=8", line, err)
 	}
+}
+
+func newUnusedConn() net.Conn { c, _ := net.Pipe(); return c }
+
+// namedConn is a connection from the address with the given name.
+type namedConn struct {
+	net.Conn
+	from string
+}
+
+func (c namedConn) RemoteAddr() net.Addr { return &net.UnixAddr{Name: c.from} }
+
+// namedGate knows the addresses of servers by their name.
+type namedGate struct{ openGate }
+
+func (namedGate) IsServer(a net.Addr) bool { return strings.HasPrefix(a.String(), "server") }
+
+// Connections that never finish their handshake cannot lock out a server that reconnects,
+// even if they come from its own address.
+func TestServerDisplacesUnfinishedHandshakes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newHandoffListener(nil)
+		p := NewPort(l, 4, http.NotFoundHandler(), nil, slog.New(slog.DiscardHandler))
+		p.SetGate(namedGate{})
+		go p.Run(t.Context())
+		closed := make(chan string, 16)
+		for _, step := range []struct {
+			from   string
+			silent bool
+			closes []string
+		}{
+			{"server1", false, nil}, {"server2", true, nil}, {"agent1", true, nil}, {"agent2", true, nil},
+			{"agent3", true, []string{"agent3"}},
+			{"server3", false, []string{"agent1"}},
+			{"server4", false, []string{"agent2"}},
+			{"server5", false, []string{"server2"}},
+			{"server6", true, []string{"server6"}}, // an established connection is never displaced
+		} {
+			near, far := net.Pipe()
+			go func() { io.Copy(io.Discard, near); closed <- step.from }()
+			l.handOff(namedConn{far, step.from})
+			if !step.silent {
+				near.Write(wire.AppendFrame([]byte{portPeer}, []byte(step.from)))
+			}
+			synctest.Wait()
+			var got []string
+			for len(closed) > 0 {
+				got = append(got, <-closed)
+			}
+			if !slices.Equal(got, step.closes) {
+				t.Errorf("the connection from %s closed %q, want %q", step.from, got, step.closes)
+			}
+		}
+	})
 }

@@ -53,6 +53,7 @@ func (d Dialer) dial(ctx context.Context, protocol byte, addr string, timeout ti
 // A Gate decides who may use the server port. [trust.Policy] implements it.
 type Gate interface {
 	Accept(net.Conn) (net.Conn, trust.Caller, error)
+	IsServer(net.Addr) bool // whether a caller at that address may be a server
 }
 
 // openGate admits all callers, in plaintext.
@@ -64,6 +65,9 @@ func (openGate) Accept(c net.Conn) (net.Conn, trust.Caller, error) {
 	_, err := io.ReadFull(c, first[:])
 	return c, trust.Caller{Protocol: first[0]}, err
 }
+
+// IsServer implements Gate.
+func (openGate) IsServer(net.Addr) bool { return false }
 
 // SetGate routes all connections through g. Call it before Run.
 func (p *Port) SetGate(g Gate) { p.gate = g }

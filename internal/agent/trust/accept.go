@@ -63,7 +63,9 @@ func (p *Policy) accept(c net.Conn) (_ net.Conn, caller Caller, err error) {
 	}
 	switch first[0] {
 	case startTLS:
-		s := session{tls.Server(c, p.serverConfig())}
+		paced := p.pace(c)
+		defer paced.release()
+		s := session{tls.Server(paced, p.serverConfig(paced))}
 		if caller, err = p.acceptTLS(s); err != nil {
 			p.warn("tls: the server port rejected a caller", "from", c.RemoteAddr(), "reason", err)
 		}
@@ -86,10 +88,10 @@ func (p *Policy) accept(c net.Conn) (_ net.Conn, caller Caller, err error) {
 // serverConfig returns a configuration that lets every TLS handshake succeed. acceptTLS
 // authorizes the caller afterward, when it can send the caller the reason for a
 // rejection.
-func (p *Policy) serverConfig() *tls.Config {
+func (p *Policy) serverConfig(paced *pacedConn) *tls.Config {
 	c := &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: p.current.Load().rpc.own,
-		ClientAuth: tls.RequestClientCert, SessionTicketsDisabled: true,
+		ClientAuth: tls.RequestClientCert, SessionTicketsDisabled: true, GetConfigForClient: paced.acquire,
 	}
 	if c.Certificates == nil {
 		c.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return placeholderCert() }

@@ -16,6 +16,7 @@ import (
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/limit"
 	"praetor/internal/agent/pki"
+	"praetor/internal/lib/pace"
 )
 
 // Policy holds the credentials that an agent presents and its requirements for peers.
@@ -26,6 +27,10 @@ type Policy struct {
 	log       *slog.Logger
 	current   atomic.Pointer[settings]
 	openConns watchList
+
+	// Handshakes from the addresses of servers do not wait behind those of client agents.
+	// They are paced too, because a client agent may have the same address.
+	serverHandshakes, agentHandshakes *pace.Lane
 
 	mode atomic.Uint32 // see SetMode
 
@@ -53,6 +58,7 @@ type portCerts struct {
 // agent cannot enforce the configuration.
 func New(cfg *config.Config, lan, wan Pool, log *slog.Logger) (*Policy, error) {
 	p := &Policy{cfg: cfg, lan: lan, wan: wan, log: log, warnings: map[string]*limit.Warning{}}
+	p.serverHandshakes, p.agentHandshakes = pace.NewLane(), pace.NewLane()
 	p.openConns.conns = map[*watchedConn]struct{}{}
 	t := cfg.TLS
 	err := p.Reload(t)

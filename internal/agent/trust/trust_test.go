@@ -192,7 +192,7 @@ func TestProofIsBoundToSessionAndRole(t *testing.T) {
 		errs := make(chan error, 2)
 		go func() { _, err := p.HandshakeLAN(near, serverAddr, 'F'); errs <- err }()
 		must(in.Read(make([]byte, 1)))
-		toCaller, hello := tls.Server(in, p.serverConfig()), make([]byte, 1+len(proof{}))
+		toCaller, hello := tls.Server(in, p.serverConfig(&pacedConn{})), make([]byte, 1+len(proof{}))
 		must(io.ReadFull(toCaller, hello))
 		// Echo the caller's proof, followed by an empty rejection frame.
 		must(toCaller.Write(append(hello[1:], 0, 0, 0, 0)))

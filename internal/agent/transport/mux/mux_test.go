@@ -32,7 +32,7 @@ func (s *pipeServer) dial(ctx context.Context, _ string) (net.Conn, error) {
 	s.dials.Add(1)
 	a, b := net.Pipe()
 	s.conns <- b
-	go func() { s.serveErrs <- Serve(ctx, b, s, nil, slog.New(slog.DiscardHandler)) }()
+	go func() { s.serveErrs <- Serve(ctx, b, s, nil, nil, slog.New(slog.DiscardHandler)) }()
 	return a, nil
 }
 

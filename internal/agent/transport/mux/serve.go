@@ -2,7 +2,6 @@ package mux
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -10,8 +9,10 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"praetor/internal/lib/pace"
 	"praetor/internal/lib/panics"
 	"praetor/internal/lib/stack"
+	"praetor/internal/state"
 )
 
 // maxInFlight is the maximum number of concurrent requests on one connection.
@@ -21,10 +22,10 @@ const maxInFlight = 16384
 // reason for stopping: the connection broke, ctx is done, or the client sent invalid
 // data. Each request's context is derived from ctx and is canceled when the connection
 // closes. Before returning, Serve closes the connection and waits for the requests in
-// flight.
+// flight. It waits in lane, which may be nil, before it starts each request.
 //
 // When draining is closed, Serve says goodbye, but serves on until the client disconnects.
-func Serve(ctx context.Context, conn net.Conn, h http.Handler, draining <-chan struct{}, log *slog.Logger) error {
+func Serve(ctx context.Context, conn net.Conn, h http.Handler, lane *pace.Lane, draining <-chan struct{}, log *slog.Logger) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	s := &serverConn{ctx: ctx, handler: h, log: log, remote: conn.RemoteAddr().String(), queue: make(chan []byte, queueLength)}
 	stop := context.AfterFunc(ctx, func() { conn.Close() }) // stops writeLoop and receive
@@ -38,7 +39,7 @@ func Serve(ctx context.Context, conn net.Conn, h http.Handler, draining <-chan s
 		case <-ctx.Done():
 		}
 	})
-	err := s.receive(conn)
+	err := s.receive(conn, lane)
 	cancel(err)
 	s.running.Wait()
 	return context.Cause(ctx)
@@ -64,7 +65,7 @@ func (s *serverConn) send(frame []byte) {
 }
 
 // receive reads requests and handles each in its own goroutine.
-func (s *serverConn) receive(conn net.Conn) error {
+func (s *serverConn) receive(conn net.Conn, lane *pace.Lane) error {
 	for r := newFrameReader(conn); ; {
 		id, rest, err := r.next(idleTimeout, maxRequestHead+MaxBody)
 		if err != nil {
@@ -75,6 +76,7 @@ func (s *serverConn) receive(conn net.Conn) error {
 			s.send(endFrame(beginFrame(nil, 0)))
 			continue
 		}
+		lane.Wait()
 		req, err := decodeRequest(s.ctx, rest)
 		if err != nil {
 			return err
@@ -92,7 +94,7 @@ func (s *serverConn) receive(conn net.Conn) error {
 }
 
 func rejectBusy(w http.ResponseWriter, _ *http.Request) {
-	http.Error(w, fmt.Sprintf("This agent has forwarded %d requests that are still in progress", maxInFlight), http.StatusTooManyRequests)
+	http.Error(w, state.ErrBusy.Error(), http.StatusTooManyRequests)
 }
 
 // handle runs h for one request and sends the response.
@@ -106,8 +108,8 @@ func (s *serverConn) handle(id uint64, req *http.Request, h http.Handler) {
 		if err != nil && w.outcome != tooLong {
 			w.outcome = aborted
 		}
-		s.inFlight.Add(-1)
 		s.send(w.finish())
+		s.inFlight.Add(-1) // only now, so that the limit also covers responses that the client does not read
 	}()
 	defer panics.Recover(s.log, &err)
 	target, parseErr := url.ParseRequestURI(req.RequestURI)
