@@ -25,7 +25,7 @@
 //
 // A killed host closes its sockets, so its peers notice immediately. A host that loses
 // power goes silent; after it reboots, it resets any old connection that is still
-// sending to it.
+// sending to it. A paused host accepts connections, but does not respond on them.
 //
 // A rule with a Bandwidth is a slow link. Connections take turns on it, one packet each,
 // so a large transfer delays only the data behind it on its own connection. There is no

@@ -205,3 +205,35 @@ func TestCutLooksLikeEndOfStream(t *testing.T) {
 		wantRead(t, other, time.Second, "0123", os.ErrDeadlineExceeded)
 	})
 }
+
+func TestPausedHostAcceptsButDoesNotRespond(t *testing.T) {
+	withHostPair(t, func(t *testing.T, p hostPair) {
+		resume := p.b.Pause()
+		if err := p.dial("127.0.0.2:2"); err != nil {
+			t.Errorf("dial to a paused host: %v", err)
+		}
+		io.WriteString(p.client, "request")
+		io.WriteString(p.server, "response")
+		wantRead(t, p.server, time.Second, "", os.ErrDeadlineExceeded)
+		wantRead(t, p.client, time.Second, "", os.ErrDeadlineExceeded)
+		time.AfterFunc(time.Second, resume)
+		wantRead(t, p.server, time.Second+time.Millisecond, "request", os.ErrDeadlineExceeded)
+		wantRead(t, p.client, time.Millisecond, "response", os.ErrDeadlineExceeded)
+	})
+}
+
+func TestTrafficIsCountedByRoute(t *testing.T) {
+	withHostPair(t, func(t *testing.T, p hostPair) {
+		io.WriteString(p.client, "request")
+		io.WriteString(p.server, "a response does not count")
+		p.dial("127.0.0.2:2") // nor does another port
+		p.b.Kill()
+		p.dial("127.0.0.2:1") // refused
+		p.b.PowerOff()
+		p.dial("127.0.0.2:1") // times out after retransmissions
+		got := p.Traffic()[Route{addrA, netip.AddrPortFrom(addrB, 1)}]
+		if want := (Traffic{Dials: 3, Connections: 1, Bytes: len("request")}); got != want {
+			t.Errorf("counted %+v, want %+v", got, want)
+		}
+	})
+}

@@ -24,6 +24,9 @@ type Host struct {
 	listeners map[uint16]*listener
 	udp       map[uint16]*packetConn
 	conns     []*conn // open TCP connections
+
+	paused bool
+	held   []func() // what a paused host does when it resumes
 }
 
 var _ network.Network = (*Host)(nil)
@@ -60,6 +63,33 @@ func (h *Host) PowerOff() {
 		c.fail(syscall.ECONNABORTED)
 	}
 	h.closeAll()
+}
+
+// Pause makes the process look stopped to its peers until resume is called. Its machine
+// still accepts connections and acknowledges data, but the process receives nothing, and
+// what it sends is held back. Unlike those of a stopped process, its timers keep running.
+func (h *Host) Pause() (resume func()) {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	h.paused = true
+	return func() {
+		h.net.mu.Lock()
+		defer h.net.mu.Unlock()
+		h.paused = false
+		for _, f := range h.held {
+			f()
+		}
+		h.held = nil
+	}
+}
+
+// whenRunning calls f now, or when the host resumes. The caller holds the mutex.
+func (h *Host) whenRunning(f func()) {
+	if h.paused {
+		h.held = append(h.held, f)
+	} else {
+		f()
+	}
 }
 
 func (h *Host) powered() bool { return h.net.hosts[h.addr] == h }
@@ -178,6 +208,18 @@ func (s *socket) wait(deadline *time.Time, done func() bool) error {
 		s.ready.Wait()
 		timer.Stop()
 	}
+}
+
+// waitForInput is like wait with the read deadline, but also waits while the host is
+// paused.
+func (s *socket) waitForInput(arrived func() bool) error {
+	return s.wait(&s.readDeadline, func() bool {
+		if s.host.paused {
+			s.host.whenRunning(s.ready.Broadcast)
+			return false
+		}
+		return arrived()
+	})
 }
 
 // checkUsable returns the error for an operation with this deadline, or nil if the

@@ -40,7 +40,7 @@ func (h *Host) Listen(network, address string) (net.Listener, error) {
 func (l *listener) Accept() (net.Conn, error) {
 	l.ready.L.Lock()
 	defer l.ready.L.Unlock()
-	if err := l.wait(&l.readDeadline, func() bool { return len(l.backlog) > 0 }); err != nil {
+	if err := l.waitForInput(func() bool { return len(l.backlog) > 0 }); err != nil {
 		return nil, &net.OpError{Op: "accept", Net: "tcp", Addr: l.Addr(), Err: err}
 	}
 	c := l.backlog[0]
@@ -73,8 +73,9 @@ const (
 var errNoResponse = os.NewSyscallError("connect", syscall.ETIMEDOUT)
 
 func (h *Host) dialTCP(ctx context.Context, to netip.AddrPort) (*conn, error) {
+	traffic := h.countDial(to)
 	for try := 0; ; try++ {
-		c, err := h.handshake(ctx, to)
+		c, err := h.handshake(ctx, to, traffic)
 		if err != errNoResponse || try == synRetries {
 			return c, err
 		}
@@ -85,7 +86,7 @@ func (h *Host) dialTCP(ctx context.Context, to netip.AddrPort) (*conn, error) {
 }
 
 // handshake makes one attempt to connect, which takes one round trip.
-func (h *Host) handshake(ctx context.Context, to netip.AddrPort) (*conn, error) {
+func (h *Host) handshake(ctx context.Context, to netip.AddrPort, traffic *Traffic) (*conn, error) {
 	n := h.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -111,6 +112,8 @@ func (h *Host) handshake(ctx context.Context, to netip.AddrPort) (*conn, error) 
 		l := peer.listeners[to.Port()]
 		l.backlog = append(l.backlog, server)
 		l.ready.Broadcast()
+		client.traffic = traffic
+		traffic.Connections++
 		return client, nil
 	}
 }

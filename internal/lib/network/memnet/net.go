@@ -18,6 +18,7 @@ type Net struct {
 	names     map[string][]netip.Addr
 	rules     []*Rule
 	pathRands map[[2]netip.Addr]*rand.Rand
+	traffic   map[Route]*Traffic
 	lastPort  uint16 // the last ephemeral port that was assigned
 }
 
@@ -56,7 +57,7 @@ const (
 func New(seed uint64) *Net {
 	return &Net{
 		seed: seed, hosts: map[netip.Addr]*Host{}, names: map[string][]netip.Addr{},
-		pathRands: map[[2]netip.Addr]*rand.Rand{},
+		pathRands: map[[2]netip.Addr]*rand.Rand{}, traffic: map[Route]*Traffic{},
 	}
 }
 

@@ -25,6 +25,8 @@ type conn struct {
 	peer *conn
 	err  syscall.Errno // why the connection has failed, or 0
 
+	traffic *Traffic // nil at the end that accepted the connection
+
 	received bytes.Buffer // arrived, but not read yet
 	eof      bool         // the peer's FIN has arrived
 
@@ -59,7 +61,7 @@ func newConn(h *Host, local netip.AddrPort) *conn {
 func (c *conn) Read(b []byte) (int, error) {
 	c.ready.L.Lock()
 	defer c.ready.L.Unlock()
-	err := c.wait(&c.readDeadline, func() bool { return len(b) == 0 || c.received.Len() > 0 || c.eof || c.err != 0 })
+	err := c.waitForInput(func() bool { return len(b) == 0 || c.received.Len() > 0 || c.eof || c.err != 0 })
 	switch {
 	case err != nil:
 	case len(b) == 0 || c.received.Len() > 0:

@@ -64,7 +64,7 @@ func (p *packetConn) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error
 	}
 	if delay, lost := n.transmit(p.local, to); !lost {
 		d := datagram{p.local, slices.Clone(b)}
-		n.after(n.enqueue(p.local, to, len(b))+delay, func() { n.deliver(d, to) })
+		p.host.whenRunning(func() { n.after(n.enqueue(p.local, to, len(d.data))+delay, func() { n.deliver(d, to) }) })
 	}
 	return len(b), nil
 }
@@ -84,7 +84,7 @@ func (n *Net) deliver(d datagram, to netip.AddrPort) {
 func (p *packetConn) ReadFromUDPAddrPort(b []byte) (int, netip.AddrPort, error) {
 	p.ready.L.Lock()
 	defer p.ready.L.Unlock()
-	if err := p.wait(&p.readDeadline, func() bool { return len(p.queue) > 0 }); err != nil {
+	if err := p.waitForInput(func() bool { return len(p.queue) > 0 }); err != nil {
 		return 0, netip.AddrPort{}, &net.OpError{Op: "read", Net: "udp", Err: err}
 	}
 	d := p.queue[0]

@@ -21,6 +21,9 @@ func (c *conn) Write(b []byte) (n int, err error) {
 		n, err = c.write(b)
 		c.writing = false
 	}
+	if c.traffic != nil {
+		c.traffic.Bytes += n
+	}
 	c.writers--
 	c.wakeWriter()
 	if err != nil {
@@ -65,9 +68,11 @@ func (c *conn) room() int {
 // queue sends s after all earlier segments.
 func (c *conn) queue(s segment) {
 	c.unsent, c.inTransit = append(c.unsent, s), c.inTransit+len(s.data)
-	if !c.onLink {
-		c.pump()
-	}
+	c.host.whenRunning(func() {
+		if !c.onLink {
+			c.pump()
+		}
+	})
 }
 
 // pump sends the unsent segments. On a slow link, it sends one packet at a time.
