@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"praetor/internal/agent/pki"
@@ -27,6 +28,7 @@ type layout struct {
 	DefaultToken       bool   // agents have acl.tokens.default
 	StaleDiscovery     bool   // agents have discovery_max_stale
 	LANDelay, WANDelay time.Duration
+	ExtraClients       int // client agents in dc1 beyond the usual two
 }
 
 func randomLayout(rng *rand.Rand) layout {
@@ -58,6 +60,8 @@ type cluster struct {
 
 	userHost *memnet.Host  // source of all user requests; unaffected by faults
 	external *externalHost // the target of health checks
+
+	serverRequests atomic.Int64 // how often users' HTTP requests should have reached a server
 
 	random    entropy.Source
 	rootToken string            // the management token
@@ -94,7 +98,7 @@ func newCluster(r *run) *cluster {
 		dc := &datacenter{name: fmt.Sprint("dc", i+1)}
 		c.dcs = append(c.dcs, dc)
 		// dc1 has two client agents, and dc2 has one.
-		for j := range servers + 2 - i {
+		for j := range servers + []int{2 + l.ExtraClients, 1}[i] {
 			// The name is "s" for a server or "c" for a client, followed by the
 			// datacenter's number and the machine's number.
 			n := c.newNode(dc, fmt.Sprintf("%c%d%d", "cs"[toInt(j < servers)], i+1, j+1), address(i+1, j+1), j < servers)
@@ -121,7 +125,9 @@ func (c *cluster) addLatency() {
 			if a.dc != b.dc {
 				delay = c.WANDelay
 			}
-			if delay > 0 {
+			// Every packet is matched against every rule, so a large layout omits the
+			// paths between datacenters that only a mistake would use.
+			if unused := a.dc != b.dc && !(a.server && b.server); delay > 0 && !(unused && c.ExtraClients > 0) {
 				c.net.AddRule(memnet.Rule{From: a.addr, To: b.addr, Delay: delay / 2, Jitter: delay})
 			}
 		}

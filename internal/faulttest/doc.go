@@ -54,8 +54,30 @@
 //     and the agent drops the stalled ones, but not one whose stream is merely quiet.
 //   - Services change during an outage. DNS omits the instances that its agent knows to be
 //     gone, and ?cached is right within 5 seconds of the outage's end.
+//   - A few failures hit a small version of the busy site that is described below.
 //
 // In every run, a panic is a violation even if the agent recovers from it.
+//
+// # A busy site
+//
+// TestBusySite gives up to 200 client agents 4,000 blocking queries that are older than
+// rpc_hold_timeout, and a light load of reads, DNS queries and writes. It then stops,
+// kills, powers off, pauses or partitions the server that holds the most queries, and
+// finally kills most client agents. Users never retry. After each failure:
+//
+//   - A client agent has opened at most two connections for each server, and the servers
+//     have received about one request for each query that had to move.
+//   - There was no election, except to replace a leader that was lost.
+//   - No read, DNS query or blocking query has failed. Every blocking query wakes on the
+//     next write or ends with its wait, and its index never goes back.
+//   - A graceful stop has failed no write, and a kill only those in flight. A server that
+//     falls silent may fail those of the next 3 seconds.
+//   - If two thirds of the client agents die at once, all are critical within 30 seconds.
+//
+// Computation takes no virtual time, so a stampede shows in these counts, but cannot starve
+// Raft here. To print the counts for one kind of failure:
+//
+//	go test ./internal/faulttest -run TestBusySite -v -fault "kill the leader"
 //
 // # Reports
 //
@@ -76,6 +98,8 @@
 //	advice_test.go     the advice that the operator understands, and how it is followed
 //	stream_test.go     the UI's stream; bulk_test.go has large data and cut responses
 //	slowlink_test.go   slow transfers; stall_test.go has the users who stop reading
+//	site_test.go       the busy site's layouts and failures; sitetrial_test.go injects them
+//	siteload_test.go   its users; sitecost_test.go measures and limits what a failure costs
 //	replicas_test.go   the comparison of the servers' states
 //	workloads_test.go  the list of workloads; user_test.go and request_test.go run them
 //

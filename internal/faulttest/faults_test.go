@@ -44,6 +44,7 @@ var requestFaults = []fault{
 	{"transfer large values over a slow link", transferSlowly, nil},
 	{"stop reading responses", stopReading, nil},
 	{"change services during an outage", changeDuringOutage, nil},
+	{"fail a server under aged blocking queries", failUnderWatchers, nil},
 }
 
 // procedures are operator actions that the manual describes. Each starts with a healthy

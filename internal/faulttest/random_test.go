@@ -125,7 +125,7 @@ func simulate(t *testing.T, seed uint64, l layout, scenario func(*operator)) *ru
 		r.logs = os.Stdout
 	}
 	// Virtual time does not advance while a goroutine spins or waits for a sync.Mutex.
-	watchdog := time.AfterFunc(3*time.Minute, func() {
+	watchdog := time.AfterFunc(3*time.Minute+time.Duration(l.ExtraClients)*2*time.Second, func() {
 		debug.SetTraceback("all")
 		panic(fmt.Sprintf("seed %d hangs; look for a goroutine blocked on a sync.Mutex", seed))
 	})

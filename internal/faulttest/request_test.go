@@ -81,6 +81,9 @@ func (u *user) send(method, path string, body any) *response {
 	if u.StaleDiscovery && method == "GET" && discoveryPath.MatchString(path) && !consistencyMode.MatchString(path) {
 		path = withQuery(path, "leader")
 	}
+	if !strings.HasPrefix(path, "agent/") {
+		u.serverRequests.Add(int64(1 + toInt(n.dc != u.dc)))
+	}
 	var data []byte
 	if text, ok := body.(string); ok || body == nil {
 		data = []byte(text)

@@ -43,6 +43,10 @@ const (
 	independent      invariant = "a slow transfer does not hold up other requests"
 	released         invariant = "an agent releases the requests that users abandon or stall"
 	catchesUp        invariant = "cached results catch up within seconds of an outage"
+	noStampede       invariant = "a failover costs each agent few connections and requests"
+	stableLeader     invariant = "only the loss or transfer of leadership causes an election"
+	queriesSurvive   invariant = "a blocking query survives any single failure"
+	detectsFailures  invariant = "agents that fail together are soon critical"
 	documented       invariant = "the API behaves as documented"
 )
 
