@@ -63,7 +63,8 @@
 // TestBusySite gives up to 200 client agents 4,000 blocking queries that are older than
 // rpc_hold_timeout, and a light load of reads, DNS queries and writes. It then stops,
 // kills, powers off, pauses or partitions the server that holds the most queries, and
-// finally kills most client agents. Users never retry. After each failure:
+// finally kills most client agents. The largest layout gets only the kills, unless -fault
+// selects others. Users never retry. After each failure:
 //
 //   - A client agent has opened at most two connections for each server, and the servers
 //     have received about one request for each query that had to move.

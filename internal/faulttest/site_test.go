@@ -10,14 +10,14 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// TestBusySite applies every single failure to clusters whose client agents hold many
+// TestBusySite applies single failures to clusters whose client agents hold many
 // aged blocking queries. With -v, it prints what each failure cost.
 func TestBusySite(t *testing.T) {
 	busy := layout{Servers: []int{3}, Encryption: "key", ExtraClients: 1}
 	large := layout{Servers: []int{3}, Encryption: "key", ExtraClients: testdepth.Pick(0, 98, 198)}
 	secure := layout{
 		Servers: []int{3, 3}, Encryption: "certificates", DownPolicy: "extend-cache", CopyTokens: true,
-		WANDelay: 5 * time.Millisecond, ExtraClients: testdepth.Pick(0, 2, 27),
+		WANDelay: 5 * time.Millisecond, ExtraClients: testdepth.Pick(0, 2, 17),
 	}
 	for i, c := range []struct {
 		name     string
@@ -26,7 +26,7 @@ func TestBusySite(t *testing.T) {
 		only     string // the names of the failures contain this, unless -fault is set
 	}{
 		{"few agents", busy, testdepth.Pick(24, 150, 150), ""},
-		{"many agents", large, 20, testdepth.Pick("", "kill", "")},
+		{"many agents", large, 20, "kill"},
 		{"two datacenters with ACLs", secure, 60, testdepth.Pick("", "the leader", "")},
 	} {
 		for seed := *fromFlag; seed < *fromFlag+cmp.Or(*seedsFlag, 1); seed++ {

@@ -168,6 +168,7 @@ func (t *trial) killDuringElection() {
 	t.withoutLeader(func() {
 		t.meter.read()
 		t.failovers++
+		t.moves += t.meter.waitingAt(t.victim) // they move again when there is a leader
 		t.victim.kill()
 	})
 }
