@@ -111,14 +111,9 @@ func (p *pageHandler) serveLive(w http.ResponseWriter, r *http.Request) {
 			p.watch(ctx, r, i, query, s)
 		})
 	}
-	for {
-		select {
-		case <-ctx.Done():
+	for slowlock.Sleep(ctx, keepaliveInterval) {
+		if s.send(struct{}{}) != nil {
 			return
-		case <-time.After(keepaliveInterval):
-			if s.send(struct{}{}) != nil {
-				return
-			}
 		}
 	}
 }

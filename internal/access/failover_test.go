@@ -73,13 +73,15 @@ func TestManyTokensAtOnceCostOneLookupEach(t *testing.T) {
 		const tokens, callersEach = 4 * maxLookups, 3
 		s := &slowServer{delay: time.Second}
 		g := s.clientGuard(acl.DownDeny)
-		if n, _ := resolveAtOnce(t.Context(), g, tokens, callersEach); n != tokens*callersEach || s.total != tokens || s.peak != maxLookups {
+		n, _ := resolveAtOnce(t.Context(), g, tokens, callersEach)
+		if n != tokens*callersEach || s.total != tokens || s.peak != maxLookups {
 			t.Errorf("empty cache: %d callers identified by %d lookups, %d at once; want %d, %d and %d",
 				n, s.total, s.peak, tokens*callersEach, tokens, maxLookups)
 		}
 		time.Sleep(2 * ttl)
 		if n, _ := resolveAtOnce(t.Context(), g, tokens, callersEach); n != tokens*callersEach || s.total != 2*tokens {
-			t.Errorf("expired cache: %d callers identified, %d lookups in all; want %d and %d", n, s.total, tokens*callersEach, 2*tokens)
+			t.Errorf("expired cache: %d callers identified, %d lookups in all; want %d and %d",
+				n, s.total, tokens*callersEach, 2*tokens)
 		}
 	})
 }
@@ -152,8 +154,9 @@ func TestRestartedSecondaryAsksPrimaryUntilItHasReplicated(t *testing.T) {
 	replicated, _ := newSecondary(t)
 	synctest.Test(t, func(t *testing.T) {
 		primary := &slowServer{delay: 100 * time.Millisecond}
-		g := New(Config{Datacenter: "dc2", Primary: "dc1", ReplicateTokens: true, CachePolicy: acl.CachePolicy{TTL: ttl, Down: acl.DownDeny},
-			Tokens: new(Tokens), Store: replicated.Store, Send: primary.send, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
+		g := New(Config{Datacenter: "dc2", Primary: "dc1", ReplicateTokens: true, Tokens: new(Tokens),
+			CachePolicy: acl.CachePolicy{TTL: ttl, Down: acl.DownDeny}, Store: replicated.Store,
+			Send: primary.send, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
 		for range 10 {
 			if _, err := g.Caller(t.Context(), Credential{Secret: "old"}, nil); err != nil || primary.total != 1 {
 				t.Fatalf("Caller() = %v after %d lookups, want nil after 1", err, primary.total)

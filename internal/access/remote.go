@@ -31,7 +31,7 @@ type resolveResponse struct {
 // Limits on token lookups, which any unauthenticated client can trigger.
 const (
 	maxLookups        = 512             // concurrent lookups of tokens that are not cached
-	maxPendingLookups = 50_000          // including those that wait for their turn; the default limit on blocking queries
+	maxPendingLookups = 50_000          // including those that wait; as many as blocking queries by default
 	lookupTimeout     = 8 * time.Second // longer than a server waits for a leader; also limits the wait for a turn
 	cachedTokenWait   = time.Second     // how long a request waits if it can fall back to the cache
 	maxExportSize     = 1 << 30         // bytes; an export contains all tokens

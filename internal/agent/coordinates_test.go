@@ -11,7 +11,8 @@ import (
 func TestRejectedCoordinateIsRetriedAtTheNormalInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &memCluster{t: t, seed: 1, net: memnet.New(1), hosts: map[int]*memnet.Host{}, agents: map[int]*Agent{}}
-		c.userHost, c.flags = c.net.Boot(memAddr(100)), []string{"-hcl", `acl { enabled = true, default_policy = "deny" }`}
+		c.userHost = c.net.Boot(memAddr(100))
+		c.flags = []string{"-hcl", `acl { enabled = true, default_policy = "deny" }`}
 		defer c.stop()
 		c.start(1, "-server", "-bootstrap-expect=1")
 		c.start(clientAgentNum, "-retry-join=127.0.0.1") // it has no token

@@ -107,11 +107,8 @@ func (s *State) compareChecks(remote []*catalog.Check) {
 			s.checks[entry.CheckID] = c
 			s.indexCheck(c)
 			s.emitEvent(ForeignItem, entry.CheckID, "check %s is in the catalog but not registered with this agent; removing it (register it with the agent on its node instead)", entry.CheckID)
-		case c.removed:
-			c.synced, c.moved = false, entry.ServiceID != c.def.ServiceID
-			s.indexCheck(c)
 		default:
-			c.synced, c.moved = s.matchesCatalog(c, entry), entry.ServiceID != c.def.ServiceID
+			c.synced, c.moved = !c.removed && s.matchesCatalog(c, entry), entry.ServiceID != c.def.ServiceID
 			s.indexCheck(c)
 		}
 	}

@@ -14,7 +14,8 @@ import (
 // busiestTenth runs the agents of a cluster through an outage that fails all their calls.
 // All of them are told of its end at once, through notify. It returns the most agents that
 // made their next call within one tenth of a second, and the longest delay.
-func busiestTenth(agents int, outage time.Duration, notify func(*State, time.Duration)) (peak int, slowest time.Duration) {
+func busiestTenth(agents int, outage time.Duration,
+	notify func(*State, time.Duration)) (peak int, slowest time.Duration) {
 	const start = 2 * time.Minute
 	load := map[time.Duration]int{}
 	for i := range agents {
@@ -48,7 +49,8 @@ func TestAgentsDoNotSyncTogetherAfterOutage(t *testing.T) {
 		for _, agents := range []int{100, 1000} {
 			for _, outage := range []time.Duration{5 * time.Second, 3 * time.Minute} {
 				if peak, _ := busiestTenth(agents, outage, notify); peak > 40 {
-					t.Errorf("%s after %v: %d of %d agents sync within 100 ms, want at most 40", name, outage, peak, agents)
+					t.Errorf("%s after %v: %d of %d agents sync within 100 ms, want at most 40",
+						name, outage, peak, agents)
 				}
 			}
 		}

@@ -38,19 +38,12 @@ type issuer struct {
 // A fetchAttempt is a single fetch of the issuer's keys.
 type fetchAttempt struct {
 	started    time.Time
-	done       chan struct{}
-	doneOrSlow <-chan struct{} // closed when the fetch is done, or after refreshWait
-	err        error           // valid once done is closed
+	done       context.Context // canceled when the fetch is done
+	doneOrSlow context.Context // likewise, or after refreshWait
+	err        error           // valid once the fetch is done
 }
 
-func (a *fetchAttempt) finished() bool {
-	select {
-	case <-a.done:
-		return true
-	default:
-		return false
-	}
-}
+func (a *fetchAttempt) finished() bool { return a.done.Err() != nil }
 
 // verify returns nil if one of the issuer's keys has signed t.
 func (iss *issuer) verify(ctx context.Context, t signedToken, now time.Time) error {
@@ -64,12 +57,12 @@ func (iss *issuer) verify(ctx context.Context, t signedToken, now time.Time) err
 		gap = refreshAfter
 	}
 	a := iss.refresh(ctx, now, gap)
-	var wait <-chan struct{} = a.done
+	wait := a.done
 	if signedByCachedKey {
 		wait = a.doneOrSlow
 	}
 	select {
-	case <-wait:
+	case <-wait.Done():
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -102,12 +95,13 @@ func (iss *issuer) refresh(ctx context.Context, now time.Time, gap time.Duration
 		return a
 	}
 	ctx = context.WithoutCancel(ctx) // other logins wait for it too
-	waitCtx, cancel := context.WithTimeout(ctx, refreshWait)
-	a := &fetchAttempt{started: now, done: make(chan struct{}), doneOrSlow: waitCtx.Done()}
+	done, finish := context.WithCancel(ctx)
+	doneOrSlow, cancel := context.WithTimeout(done, refreshWait)
+	a := &fetchAttempt{started: now, done: done, doneOrSlow: doneOrSlow}
 	iss.last = a
 	go func() {
 		defer cancel()
-		defer close(a.done)
+		defer finish()
 		keys, err := iss.fetchKeys(ctx, now)
 		iss.mu.Lock()
 		defer iss.mu.Unlock()

@@ -85,12 +85,9 @@ func (c *Cache) cancelIfOutage(ctx context.Context, cancel context.CancelFunc, r
 	if _, known := c.lastKnown(r); known && r.cacheable { // such as the node of a cached instance
 		cancel()
 	}
-	select {
-	case <-time.After(fallbackWait + 50*time.Millisecond): // just after track has decided
-		if c.outageOf(r.Datacenter) != nil {
-			cancel()
-		}
-	case <-ctx.Done():
+	// Look just after track has decided.
+	if slowlock.Sleep(ctx, fallbackWait+50*time.Millisecond) && c.outageOf(r.Datacenter) != nil {
+		cancel()
 	}
 }
 
