@@ -228,6 +228,7 @@ func (a *API) callHandler(c *call, route *route, m method, useCache bool) (any, 
 	if c.lane, c.chunkLane = route.laneFor(c), route.background; !c.lane.Enter() {
 		return nil, state.ErrBusy
 	}
+	c.entered = time.Now()
 	if isRead(c.r.Method) && c.r.ContentLength != 0 {
 		// No handler needs this body, but net/http detects a client disconnect only
 		// after the body has been read.

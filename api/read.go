@@ -101,7 +101,9 @@ func (a *API) viewForRead(c *call) (_ *state.View, err error) {
 	} else if c.mode, err = state.AdmitRead(c.r.Context(), a.cfg.Store, mode, maxStale); err != nil {
 		return nil, err
 	}
-	c.lane.Wait() // a new leader releases all waiting reads at once
+	if time.Since(c.entered) > time.Millisecond { // it may have waited with thousands of others for a leader
+		c.lane.Wait()
+	}
 	return a.cfg.Store.View(), nil
 }
 
@@ -242,7 +244,6 @@ var modeNames = [...]string{state.Default: "leader", state.Stale: "stale", state
 // Invalidf error along with the result.
 func (a *API) submit(c *call, cmd []byte) (state.Result, error) {
 	res, err := a.cfg.Store.Write(access.WithWriter(c.r.Context(), c.caller), cmd)
-	c.lane.Wait() // writes commit in batches
 	if err == nil && res.Err != "" {
 		err = Invalidf("%s", res.Err)
 	}
