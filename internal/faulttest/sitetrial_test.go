@@ -185,6 +185,10 @@ func (t *trial) killMostClients() {
 		names = append(names, n.name)
 	}
 	slices.Sort(names)
+	for _, w := range t.site.watchers {
+		// A server counts a query that it relays to another datacenter only when it ends.
+		t.meter.sent -= int64(toInt(w.dc != w.via.dc && !w.via.isRunning()))
+	}
 	start, u := time.Now(), t.viaAgent(t.leader).asserting(detectsFailures)
 	u.within(massFailureTimeout, func() {
 		u.do("GET", "health/state/critical", nil).wantField("#", len(names)).wantField("*.Node", strings.Join(names, " "))
