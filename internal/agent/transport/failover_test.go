@@ -177,6 +177,22 @@ func TestDrainFailsNoRequest(t *testing.T) {
 	})
 }
 
+// The drain begins at every stage of an agent's first connection.
+func TestDrainRejectsLateConnections(t *testing.T) {
+	for delay := time.Duration(0); delay < 80*time.Millisecond; delay += 5 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFleet(t, 2, func(_ int, _ http.ResponseWriter, r *http.Request) {
+				if r.URL.Path != "/v1/txn" {
+					time.Sleep(100 * time.Millisecond)
+				}
+			})
+			f.expect("PUT", "/v1/txn", "x", "200") // its connection makes the drain linger
+			time.AfterFunc(delay, func() { f.ports[0].Drain(t.Context()) })
+			f.expect("PUT", "/v1/kv/a", "x", "200")
+		})
+	}
+}
+
 func TestFirstServerFailsRequest(t *testing.T) {
 	fail := func(status int, text string) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) { http.Error(w, text, status) }

@@ -240,6 +240,9 @@ func (p *Port) serveFrames(ctx context.Context, c net.Conn, r *bufio.Reader, cal
 	case kind == portMux:
 		p.busy.Add(1)
 		defer p.busy.Add(-1)
+		if p.draining.Err() != nil { // Drain may have stopped waiting during the handshake
+			return errStopping
+		}
 		return mux.Serve(context.WithValue(ctx, foreignKey{}, caller.Foreign), c, p.handler, p.frames, p.draining.Done(), p.log)
 	}
 	return fmt.Errorf("unknown protocol byte %#x", caller.Protocol)
