@@ -183,7 +183,7 @@ func (d *Datacenters) Ping(ctx context.Context, server netip.AddrPort, id agentt
 	d.prepare(ctx, &out, req, id, server)
 	resp, err := d.transport.RoundTrip(&out.Request)
 	if err == nil {
-		err = checkAccepted(&out.Request, resp)
+		err = checkAccepted(&out.Request, resp, false)
 	}
 	if err != nil {
 		return dialCause(err)

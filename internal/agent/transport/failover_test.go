@@ -45,6 +45,7 @@ func newFleet(t *testing.T, servers int, handle func(server int, w http.Response
 	})
 	handshake := func(c net.Conn, addr netip.AddrPort, protocol byte) (net.Conn, error) {
 		f.handshakes.Add(1)
+		time.Sleep(20 * time.Millisecond) // the round trip of TLS
 		return handshakePlain(c, addr, protocol)
 	}
 	agent := NewServers(t.Context(), Dialer{Network: near, Handshake: handshake}, "dc1", 7*time.Second, slog.New(slog.DiscardHandler))
@@ -231,6 +232,41 @@ func TestFirstServerFailsRequest(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestMovedQueryOutlastsRateLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		newFleet(t, 3, func(i int, w http.ResponseWriter, _ *http.Request) {
+			switch i {
+			case 0:
+				panic(http.ErrAbortHandler)
+			case 1:
+				http.Error(w, "rate limit exceeded, try again later", http.StatusTooManyRequests)
+			}
+		}).expect("GET", "/v1/kv/a?index=1", "", "200")
+	})
+}
+
+func TestPrefetchesAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s sender
+		var read atomic.Int64
+		for range 100 {
+			body, server := io.Pipe()
+			defer server.Close()
+			go s.prefetch(&http.Response{Body: body})
+			go func() {
+				for range 500 {
+					n, _ := server.Write(make([]byte, 1000))
+					read.Add(int64(n))
+				}
+			}()
+			synctest.Wait()
+		}
+		if limit := int64(maxLargePrefetches*500_000 + 100*maxFrameSize); read.Load() > limit {
+			t.Errorf("read %d bytes ahead, want at most %d", read.Load(), limit)
+		}
+	})
 }
 
 func TestLastingOverloadReachesCaller(t *testing.T) {

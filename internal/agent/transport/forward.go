@@ -22,6 +22,7 @@ type forwarder struct {
 	*sender
 	pool   *forward.Pool
 	upload *reusableBody // nil unless the body can be read only once
+	moved  bool          // the request is a blocking query that is being resent
 
 	// Guarded by sender.mu.
 	identity *agenttags.Identity // required cluster; zero means any; may change while the request waits
@@ -90,7 +91,7 @@ func (s *sender) forward(req *http.Request, pool *forward.Pool, identity *agentt
 			}
 		}
 		attempt := req
-		if o.Wait > 0 && tried != nil {
+		if f.moved = o.Wait > 0 && tried != nil; f.moved {
 			attempt = withWaitReduced(req, s.now()-start)
 		}
 		server := e.Send
@@ -170,7 +171,7 @@ func (f *forwarder) try(req *http.Request, e forward.Effects) (*http.Response, e
 	}
 	resp, err := f.transport.RoundTrip(&a.request.Request)
 	if err == nil {
-		err = checkAccepted(&a.request.Request, resp)
+		err = checkAccepted(&a.request.Request, resp, f.moved)
 	}
 	f.mu.Lock()
 	a.ended = true
@@ -178,9 +179,7 @@ func (f *forwarder) try(req *http.Request, e forward.Effects) (*http.Response, e
 	f.mu.Unlock()
 	if err == nil && a.abandoned == nil && isRead(req) && isBlockingQuery(req) {
 		// The query can still be resent if the server fails while it responds.
-		if _, err = peek(resp, maxUnread); err != nil {
-			resp.Body.Close()
-		}
+		err = f.prefetch(resp)
 	}
 	switch {
 	case err == nil && a.abandoned == nil:

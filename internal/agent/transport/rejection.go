@@ -28,7 +28,9 @@ func (shedError) Unwrap() error { return state.ErrBusy }
 
 // checkAccepted returns an error, and closes the response, if the server did not serve req
 // and another one might. Every release uses the same texts, which is why they are compared.
-func checkAccepted(req *http.Request, resp *http.Response) (err error) {
+//
+// A rate limit counts only for a query that has moved, because the failover caused the burst.
+func checkAccepted(req *http.Request, resp *http.Response, moved bool) (err error) {
 	switch resp.StatusCode {
 	case http.StatusMisdirectedRequest:
 		if resp.Header.Get(header.Cluster) != "" {
@@ -43,12 +45,30 @@ func checkAccepted(req *http.Request, resp *http.Response) (err error) {
 		switch text := strings.TrimSpace(string(body)); {
 		case req.Header[header.NoHold] != nil && resp.Header[header.Leaderless] != nil && strings.Contains(text, state.ErrNoLeader.Error()):
 			err = errLeaderless
-		case text == state.ErrBusy.Error(), strings.HasPrefix(text, "Too many blocking queries"):
+		case text == state.ErrBusy.Error(), strings.HasPrefix(text, "Too many blocking queries"),
+			moved && strings.HasPrefix(text, "rate limit exceeded"):
 			err = shedError(text)
 		case strings.HasPrefix(strings.ToLower(text), "the agent is stopping"):
 			err = errStopping
 		}
 	}
+	if err != nil {
+		resp.Body.Close()
+	}
+	return err
+}
+
+// maxLargePrefetches bounds the memory of prefetch when thousands of queries return at once.
+const maxLargePrefetches = 16
+
+// prefetch reads a response ahead, as far as memory allows. It closes the response if that fails.
+func (s *sender) prefetch(resp *http.Response) error {
+	limit := int64(maxFrameSize)
+	if s.prefetches.Add(1) <= maxLargePrefetches {
+		limit = maxUnread
+	}
+	defer s.prefetches.Add(-1)
+	_, err := peek(resp, limit)
 	if err != nil {
 		resp.Body.Close()
 	}

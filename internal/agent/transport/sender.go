@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"net/url"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"praetor/internal/agenttags"
@@ -22,6 +23,8 @@ type sender struct {
 	log       *slog.Logger
 	start     time.Time
 	needsACL  bool // see Servers.RequireACLs
+
+	prefetches atomic.Int64 // calls of prefetch in progress
 
 	mu sync.Mutex // guards the server lists and the state of requests to them
 }

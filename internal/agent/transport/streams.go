@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -78,8 +79,11 @@ func (s *streams) RoundTrip(req *http.Request) (*http.Response, error) {
 		again.Body = attemptBody(req)
 		resp, err = s.Transport.RoundTrip(again)
 	}
-	if errors.Is(err, context.Canceled) && !connected.Load() {
+	switch {
+	case errors.Is(err, context.Canceled) && !connected.Load():
 		err = dialError(err)
+	case err != nil && strings.Contains(err.Error(), "graceful shutdown GOAWAY"): // net/http exports no such error
+		err = errStopping
 	}
 	return resp, err
 }

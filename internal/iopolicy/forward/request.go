@@ -158,7 +158,7 @@ func (r *Request) endAttempt(now time.Duration, event Event, e *Effects) {
 	p, m := r.pool, r.server
 	r.server = nil
 	// Only a blocking query has a reason to wait long for a rejection.
-	interrupted := event == Lost || r.opts.Wait > 0 && (event == Rejected || event == Shed)
+	interrupted := event == Lost || now < r.waitEnds && (event == Rejected || event == Shed)
 	if interrupted && now-max(r.sentAt, r.began) >= settleTime {
 		r.restart(now)
 	}

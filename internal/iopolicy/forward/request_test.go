@@ -122,6 +122,8 @@ func TestRetryAndFailoverPolicy(t *testing.T) {
 		{"expired query gives up", Options{Read: true, Wait: time.Second}, []fakeServer{lostSoon, lostSoon}, "1 2 1 2 1: unknown at 5s", "21"},
 		{"read that breaks every attempt", query, []fakeServer{{outcome: Lost}}, "1 1 1 1 1 1: unknown at 1s", "1"},
 		{"shed write goes elsewhere", write, []fakeServer{{outcome: Shed}, healthy}, "1 2: ok at 100ms", "21"},
+		{"shed query ends soon after its wait", Options{Read: true, Wait: time.Second, LeaderWait: 2 * time.Second},
+			[]fakeServer{{outcome: Shed, after: 3 * time.Second}}, "1: overloaded at 3s", "1"},
 		{"shed write backs off", Options{LeaderWait: 2 * time.Second}, []fakeServer{{outcome: Shed}}, "1 1 1 1 1 1 1 1: overloaded at 2.7s", "1"},
 		{"read abandons a dead server", read, []fakeServer{dead, dead, healthy}, "1 3: ok at 600ms", "321"},
 		{"stale read needs no leader", read, []fakeServer{dead, {outcome: RespondedLeaderless}}, "1 2: ok at 600ms", "21"},
