@@ -21,7 +21,6 @@ import (
 	"praetor/internal/lib/inprocess"
 	"praetor/internal/lib/pace"
 	"praetor/internal/lib/progress"
-	"praetor/internal/state"
 	"praetor/kv"
 )
 
@@ -225,10 +224,9 @@ func (a *API) callHandler(c *call, route *route, m method, useCache bool) (any, 
 	if err := checkTenant(c.r.Header); err != nil {
 		return nil, err
 	}
-	if c.lane, c.chunkLane = route.laneFor(c), route.background; !c.lane.Enter() {
-		return nil, state.ErrBusy
+	if err := c.enter(route); err != nil {
+		return nil, err
 	}
-	c.entered = time.Now()
 	if isRead(c.r.Method) && c.r.ContentLength != 0 {
 		// No handler needs this body, but net/http detects a client disconnect only
 		// after the body has been read.

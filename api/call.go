@@ -8,12 +8,10 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"time"
 
 	"praetor/internal/acl"
 	"praetor/internal/lib/early"
 	"praetor/internal/lib/gather"
-	"praetor/internal/lib/pace"
 	"praetor/internal/lib/progress"
 	"praetor/internal/lib/redact"
 	"praetor/internal/lib/wire"
@@ -33,10 +31,7 @@ type call struct {
 
 	waited bool // the request blocked, so it is excluded from latency metrics
 
-	lane      *pace.Lane // paces the request at its start and after each wait
-	entered   time.Time  // when the request first left its lane
-	chunkLane *pace.Lane // paces the chunks of a long response
-	slot      *pace.Lane // the lane in which the response's encoding holds a slot, or nil
+	pacing
 
 	chunks chunkWriter  // sends a long response in chunks
 	gzip   *gzip.Writer // nil unless the response is compressed

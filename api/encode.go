@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 
-	"praetor/internal/lib/pace"
 	"praetor/kv"
 )
 
@@ -27,14 +26,16 @@ func (c *call) encode(status int, v any) int {
 	if c.params.flag("pretty") || !canDetectEnd(c.r) {
 		out = nil
 	}
-	c.acquire(c.lane)
 	defer c.release()
-	b, err := appendValue((*buf)[:0], v, out)
-	*buf = b
+	err := c.acquire(c.lane)
+	if err == nil {
+		*buf, err = appendValue((*buf)[:0], v, out)
+	}
+	b := *buf
 	if err == nil && c.params.flag("pretty") {
 		b = indentJSON(b)
 	}
-	c.release()
+	c.release() // a write may block for minutes
 	switch {
 	case err != nil && out.started():
 		panic(http.ErrAbortHandler) // the client must not mistake a partial response for a complete one
@@ -47,12 +48,6 @@ func (c *call) encode(status int, v any) int {
 	c.write(b)
 	return status
 }
-
-// acquire takes a slot in l for encoding the response.
-func (c *call) acquire(l *pace.Lane) { l.Acquire(); c.slot = l }
-
-// release returns the slot, if c holds one. A write may block for minutes, so it holds none.
-func (c *call) release() { c.slot.Release(); c.slot = nil }
 
 // jsonContentType is shared by all responses, to save an allocation.
 var jsonContentType = []string{"application/json"}
@@ -122,8 +117,7 @@ func (w *chunkWriter) flush(b []byte) []byte {
 	if w.call.write(b) != nil {
 		panic(http.ErrAbortHandler) // encoding the rest would be wasted
 	}
-	w.call.chunkLane.Wait()
-	w.call.acquire(w.call.chunkLane)
+	w.call.resume()
 	return b[:0]
 }
 

@@ -41,9 +41,16 @@ func parseFilter[T any](c *call, fields filter.Schema[T]) (func(T) bool, error) 
 	if expr == "" {
 		return func(T) bool { return true }, nil
 	}
+	defer c.release()
+	if err := c.acquire(c.lane); err != nil { // regular expressions take milliseconds to compile
+		return nil, err
+	}
 	matches, err := filter.New(expr, fields)
 	if err != nil {
 		return nil, Invalidf("Invalid filter %v", err)
 	}
-	return matches, nil
+	return func(v T) bool {
+		c.yield()
+		return matches(v)
+	}, nil
 }

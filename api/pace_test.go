@@ -12,6 +12,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/lib/pace"
+	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 	"praetor/kv"
 )
@@ -129,6 +130,39 @@ func TestReadCanceledInQueueIsNotEvaluated(t *testing.T) {
 		keys.reads.Release()
 		if w := <-read; w.Code != http.StatusInternalServerError {
 			t.Errorf("status %d, want 500", w.Code)
+		}
+	})
+}
+
+func TestFilterCompilesAndRunsInSlots(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, _, _ := newPacedAPI(t)
+		nodes := a.router.exact["/v1/catalog/nodes"]
+		occupy(nodes.reads)
+		invalid := startGet(t.Context(), a, "/v1/catalog/nodes?filter=(")
+		if len(invalid) > 0 {
+			t.Error("the filter was parsed without a slot")
+		}
+		nodes.reads.Release()
+		<-invalid
+
+		c := &call{r: httptest.NewRequest("GET", "/", nil), pacing: pacing{lane: nodes.reads, background: nodes.background}}
+		c.params, _ = parseQuery("filter=Node==a", nodes.methods[0], false)
+		matches, err := parseFilter(c, nodeFields)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.withSlot(func(*state.View, *radix.Waiter) (any, uint64) {
+			for _, want := range []*pace.Lane{nodes.reads, nodes.reads, nodes.background} {
+				if !matches(&catalog.Node{Node: "a"}) || c.slot != want {
+					t.Errorf("a slow filter must match, and leave the lane for reads after %v", maxSlotTime)
+				}
+				time.Sleep(maxSlotTime * 2 / 3)
+			}
+			return nil, 0
+		})(nil, nil)
+		if len(nodes.background.Slots) > 0 || len(nodes.reads.Slots) == cap(nodes.reads.Slots) {
+			t.Error("the read has kept a slot")
 		}
 	})
 }

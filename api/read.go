@@ -61,19 +61,6 @@ func (a *API) read(c *call, eval readFunc) (any, error) {
 	return value, nil
 }
 
-// withSlot wraps eval so that it holds a slot. It skips a request that was canceled in the
-// queue, so that clients that time out and retry cannot keep a server overloaded.
-func (c *call) withSlot(eval readFunc) readFunc {
-	return func(v *state.View, w *radix.Waiter) (any, uint64) {
-		waited := c.lane.Acquire()
-		defer c.lane.Release()
-		if waited && c.r.Context().Err() != nil {
-			return abortRead{c.r.Context().Err()}, 0
-		}
-		return eval(v, w)
-	}
-}
-
 // isEmpty reports whether the result of a read contains no data.
 func isEmpty(v reflect.Value) bool {
 	switch v.Kind() {

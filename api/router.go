@@ -75,17 +75,6 @@ func (r *route) method(name string) (method, bool) {
 	return r.methods[i], true
 }
 
-// laneFor returns the lane in which c waits for a processor.
-func (r *route) laneFor(c *call) *pace.Lane {
-	switch {
-	case !isRead(c.r.Method):
-		return r.writes
-	case c.params.has("index"):
-		return r.background
-	}
-	return r.reads
-}
-
 // allow returns the value of the Allow header.
 func (r *route) allow() string {
 	names := []string{"OPTIONS"}

@@ -128,8 +128,9 @@ func (l *Loop) Post(ctx context.Context, f func(now time.Duration)) error {
 	return l.post(ctx, l.inbox, f)
 }
 
-// PostUrgent is like Post, but f overtakes the backlog of other events, and runs before the
-// next Tick. A timeout therefore does not expire while the message that it awaits is queued.
+// PostUrgent is like Post, but f overtakes the backlog of other events, and one burst of such
+// events runs before each Tick. A timeout therefore rarely expires while the message that it
+// awaits is queued.
 func (l *Loop) PostUrgent(ctx context.Context, f func(now time.Duration)) error {
 	return l.post(ctx, l.urgent, f)
 }
