@@ -72,7 +72,7 @@ type Config struct {
 // Timing holds the protocol's intervals and timeouts. A zero interval disables the
 // corresponding task.
 type Timing struct {
-	ProbeInterval     time.Duration // the protocol period T' (swim 3.1), with one probe per period
+	ProbeInterval     time.Duration // the protocol period T' (swim 3.1), which normally has one probe
 	ProbeTimeout      time.Duration // how long to wait for an ack before probing indirectly
 	GossipInterval    time.Duration // how often to send updates that were not piggybacked on probes
 	GossipToDead      time.Duration // how long a dead member still receives gossip, so that it can refute

@@ -37,6 +37,20 @@ func TestMassFailureIsDetectedQuickly(t *testing.T) {
 	}
 }
 
+// A WAN probe has less than one timeout left for its helpers.
+func TestNacksArriveInTimeInWANPool(t *testing.T) {
+	cl := newCluster(t, 1)
+	cl.latency = 100 * time.Millisecond
+	cl.configure = func(c *Config) { c.Timing = DefaultWAN().Timing }
+	cl.startConverged(6)
+	cl.run(time.Minute)
+	cl.nodes[5].up = false
+	p := cl.nodes[0].pool
+	if cl.runUntil(2*time.Minute, func() bool { return p.health.score > 0 }) || p.stats.Probes.Failed == 0 {
+		t.Errorf("health score %d after %d failed probes, want 0 after some", p.health.score, p.stats.Probes.Failed)
+	}
+}
+
 // Five permanent members keep up with one failure per second.
 func TestDetectionKeepsUpWithChurn(t *testing.T) {
 	cl := newCluster(t, 1)

@@ -266,8 +266,9 @@ func (p *Pool) handlePingReq(requester netip.AddrPort, req *probeBody) {
 	}
 	r := relay{seq: p.nextSeq(), originSeq: req.seq, requester: requester, nackPending: req.wantNack, deadline: p.now + p.cfg.ProbeInterval}
 	if r.nackPending {
-		// Send the nack early enough to reach the requester before its period ends.
-		r.deadline = p.now + p.cfg.ProbeTimeout*4/5
+		// Send the nack early enough to reach the requester before its period ends. The
+		// requester has already spent one timeout, which in a WAN pool is most of the period.
+		r.deadline = p.now + min(p.cfg.ProbeTimeout, p.cfg.ProbeInterval-p.cfg.ProbeTimeout)*4/5
 	}
 	p.relays = append(p.relays, r)
 	p.stats.Probes.Relayed++

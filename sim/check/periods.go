@@ -139,7 +139,8 @@ func (c *probeTimingChecker) checkResponse(a Agent, p *probeTiming, received swi
 		i := slices.IndexFunc(out, func(s sentControl) bool { return s.Kind == "ping" && string(s.Name) == string(received.Name) })
 		if i >= 0 {
 			// The nack is due after four fifths of the probe timeout.
-			p.relays = append(p.relays, relay{out[i].Seq, req, a.Now() + a.Gossip().ProbeTimeout*4/5})
+			timeout := min(a.Gossip().ProbeTimeout, a.Gossip().ProbeInterval-a.Gossip().ProbeTimeout)
+			p.relays = append(p.relays, relay{out[i].Seq, req, a.Now() + timeout*4/5})
 		} else if a.GossipStats().Dropped.Full == 0 {
 			c.Fail(rulePingResponse, hostNames(a.Host()), "%s receives a ping-req for %s, but sends no ping", self.Name, received.Name)
 		}
