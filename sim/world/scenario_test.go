@@ -4,14 +4,12 @@ import (
 	"bytes"
 	"maps"
 	"os"
-	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"praetor/internal/dev/script"
 	"praetor/internal/dev/testdepth"
 	"praetor/sim/scenario"
 )
@@ -23,10 +21,11 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// Every scenario passes, and its trace matches the golden file in testdata. Refresh the
-// golden files with -rewrite.
+// Every scenario passes, and its trace matches the digest in testdata. Refresh the
+// digests with -rewrite.
 func TestScenarios(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs every scenario")
+	digests := loadTraceDigests(t)
 	for _, name := range scenario.Names() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -44,7 +43,7 @@ func TestScenarios(t *testing.T) {
 					t.Fatalf("two runs of seed 1 differ (%v)", err)
 				}
 			}
-			script.Golden(t, filepath.Join("testdata", name+".golden"), got.String())
+			digests.add(name, got.Bytes())
 		})
 	}
 }
