@@ -210,3 +210,31 @@ func BenchmarkLargeState(b *testing.B) {
 	runtime.KeepAlive(s)
 	runtime.KeepAlive(saved)
 }
+
+// BenchmarkSessions creates a session, acquires a lock with it and destroys it, in a
+// store with 10,000 other sessions.
+func BenchmarkSessions(b *testing.B) {
+	index := uint64(0)
+	apply := func(txn *Txn, c Command) {
+		index++
+		if ok, err := txn.Apply(index, c); !ok || err != nil {
+			b.Fatal(ok, err)
+		}
+	}
+	create := func(id string) Command {
+		return Command{Op: OpSessionCreate, Create: &Session{ID: id, Node: "n1", Behavior: BehaviorDelete, TTL: time.Minute, NodeChecks: []string{"serfHealth"}}}
+	}
+	txn := New().Txn()
+	for i := range 10_000 {
+		apply(txn, create(fmt.Sprint("s", i)))
+	}
+	s := txn.Commit()
+	for b.Loop() {
+		txn := s.Txn()
+		apply(txn, create("new"))
+		apply(txn, Command{Op: OpAcquire, Key: "lock", Session: "new"})
+		apply(txn, Command{Op: OpSessionDestroy, Session: "new"})
+		apply(txn, Command{Op: OpReap, CAS: index})
+		s = txn.Commit()
+	}
+}

@@ -9,21 +9,21 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/radix"
 	"praetor/swim/coordinate"
 )
 
-// A trackedRead is a catalog read with its last result and a waiter for the next
+// The random commands in this file feed the tests of hashes, batches and encodings.
+// Package sim/model compares the results of commands with a reference implementation.
+
+// A trackedRead is a catalog read with its last index and a waiter for the next
 // change.
 type trackedRead struct {
-	topic  topic
-	name   string
-	result string
-	index  uint64
-	w      *radix.Waiter
+	topic topic
+	name  string
+	index uint64
+	w     *radix.Waiter
 }
 
 // run performs the read against the real catalog and renders the result.
@@ -92,34 +92,34 @@ func (q trackedRead) run(s *State, w *radix.Waiter) (result string, index uint64
 	panic("unknown topic")
 }
 
-// reportsChange reports whether the catalog signals that the result has changed.
-func (q *trackedRead) reportsChange(s *State) bool {
-	name := foldName(q.name)
-	if q.topic == topicAddress {
-		name = canonicalIP(name)
+// format renders a value so that two values have the same string only if they are
+// equal. It quotes strings to distinguish an empty tag from no tag. fmt prints maps in
+// key order.
+func format(v any) string { return fmt.Sprintf("%q", v) }
+
+// deref dereferences the elements of a list, so that format prints values rather than
+// pointers.
+func deref[V any](all []*V) []V {
+	var values []V
+	for _, v := range all {
+		values = append(values, *v)
 	}
-	return q.w.Fired() || s.marks.index(q.topic, name, nil) != q.index
+	return values
 }
 
-// check repeats the read. It compares the result with the reference implementation,
-// compares the index with the previous one, and verifies that the waiter fired if and
-// only if the result changed. reaped means that the last command was a reap, which may
-// raise the index of an unchanged result.
-func (q *trackedRead) check(t *testing.T, s *State, n *referenceCatalog, logIndex uint64, reaped bool) {
-	t.Helper()
-	result, index := q.run(s, nil)
-	if want := n.result(*q); result != want {
-		t.Fatalf("%c%q: -want +got:\n%s", q.topic, q.name, cmp.Diff(want, result))
+// formatEach renders a list, one element per line.
+func formatEach[V any](all []V) []string {
+	var lines []string
+	for _, v := range all {
+		lines = append(lines, format(v))
 	}
-	changed := result != q.result
-	if changed && index != logIndex || !changed && !reaped && index != q.index || index < q.index {
-		t.Fatalf("%c%q: index %d after %d, result changed: %v\n%s", q.topic, q.name, index, q.index, changed, result)
-	}
-	if q.w.Fired() != changed {
-		t.Fatalf("%c%q: fired %v, result changed: %v\nbefore: %s\nafter: %s",
-			q.topic, q.name, q.w.Fired(), changed, q.result, result)
-	}
-	q.result, q.index = result, index
+	return lines
+}
+
+// parseAddr parses s, and returns the zero Addr if it is not an IP address.
+func parseAddr(s string) netip.Addr {
+	a, _ := netip.ParseAddr(s)
+	return a
 }
 
 // Names used by the random commands. There are only a few, in varying case, so that
@@ -246,66 +246,6 @@ func checkServicesByAddress(t *testing.T, s *State) {
 	}
 }
 
-func TestStateMatchesReferenceImplementation(t *testing.T) {
-	rng := rand.New(rand.NewPCG(1, 1))
-	s, n := New(), &referenceCatalog{nodes: map[string]*referenceNode{}, queries: map[string]Query{}}
-	reads := newTrackedReads()
-	for _, q := range reads {
-		q.w = radix.NewWaiter(nil)
-		q.result, q.index = q.run(s, q.w)
-	}
-	outcomes := map[bool]int{}
-	commands := testdepth.Pick(300, 2400, 12_000)
-	for index := uint64(1); index <= uint64(commands); index++ {
-		c := randomCommand(rng, index)
-		txn := s.Txn()
-		if rng.IntN(50) == 0 { // EndSession is not a command; it runs as part of other log entries
-			txn.EndSession(index, "x")
-			n.endSession("x")
-			// Reaping up to index 0 has no effect, so the entry only ends the session.
-			c = Command{Op: OpReap}
-		}
-		err := txn.Apply(index, c)
-		ok := n.apply(index, c)
-		if ok != (err == nil) {
-			t.Fatalf("Apply(%d, %+v) = %v, want rejected = %v", index, c, err, !ok)
-		}
-		outcomes[ok]++
-		s = txn.Commit()
-		txn.Notify()
-		checkResolve(t, s, n)
-		checkServicesByAddress(t, s)
-		for _, q := range reads {
-			if !q.reportsChange(s) && rng.IntN(4) > 0 {
-				continue // a missed change is still detected by a later check
-			}
-			q.check(t, s, n, index, c.Op == OpReap)
-			if q.w.Fired() || rng.IntN(100) == 0 {
-				q.w.Stop()
-				q.w = radix.NewWaiter(nil)
-				q.run(s, q.w)
-			}
-		}
-	}
-	if outcomes[false] < commands/12 {
-		t.Errorf("only %d commands were rejected, too few for adequate coverage", outcomes[false])
-	}
-}
-
-// checkResolve compares Resolve with the reference implementation.
-func checkResolve(t *testing.T, s *State, n *referenceCatalog) {
-	t.Helper()
-	for _, requested := range []string{"q1", "Q3", "geo", "GEO-db", "geo-db-x", "g", "other", ""} {
-		got := "none"
-		if q, _, err := s.Resolve(requested, nil); err == nil {
-			got = q.ID + " " + q.Service.Service
-		}
-		if want := n.resolve(requested); got != want {
-			t.Fatalf("resolve %q: got %s, want %s", requested, got, want)
-		}
-	}
-}
-
 func TestReplicasWithSameLogHaveSameHash(t *testing.T) {
 	testdepth.SkipIfShort(t, "runs many random cases")
 	rng := rand.New(rand.NewPCG(2, 2))
@@ -329,6 +269,7 @@ func TestReplicasWithSameLogHaveSameHash(t *testing.T) {
 			t.Fatalf("hashes differ at index %d", index)
 		}
 		batched.checkMarks(t)
+		checkServicesByAddress(t, batched)
 		for _, q := range newTrackedReads() {
 			a, i := q.run(unbatched, nil)
 			b, j := q.run(batched, nil)
