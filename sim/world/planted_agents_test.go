@@ -7,18 +7,15 @@ import (
 	"praetor/catalog"
 	"praetor/dns"
 	"praetor/internal/dev/testdepth"
-	"praetor/internal/localcatalog"
 	"praetor/internal/server"
-	"praetor/internal/state"
-	"praetor/kv"
 	"praetor/raft"
 	"praetor/sim/check"
 	"praetor/sim/scenario"
 	"praetor/swim"
 )
 
-// The tests in this file check that each invariant about agents detects the violation
-// that it is meant for.
+// The tests in this file check the invariants about agents that are never the first to
+// catch a bug of package sim/bugs in a random run.
 
 // startClusterWithAgent returns a world with three running servers and the client agent
 // a1, which has the service web registered. It also runs the extra steps.
@@ -41,26 +38,14 @@ func (r *runner) setCalmFor(d time.Duration) { r.disturbedAt = r.now - d }
 
 var webQuery = catalog.Query{Name: "q", Service: catalog.ServiceQuery{Service: "web"}}
 
-// agentViolations lists a violation of each invariant about agents. Each entry has
+// agentViolations lists a violation of each of these invariants. Each entry has
 // scenario steps to run first, and a function that then fakes incorrect behavior.
 var agentViolations = []struct {
 	rule, steps string
 	plant       func(r *runner, agent *host)
 }{
 	{"agent and catalog agree", "catalog-register a1 stray status=passing\nwait 1s\n", func(r *runner, _ *host) { r.check.Services.Quiet() }},
-	{"an agent retains its registrations", "", func(r *runner, a *host) {
-		a.app("web").registeredAt = 0
-		r.check.Services.Quiet()
-	}},
-	{"check status reflects service health", "turn a1 web critical\n", func(r *runner, _ *host) { r.check.Services.Quiet() }},
-	{"an agent never deregisters a registered service", "", func(r *runner, a *host) {
-		r.check.Services.Calls(a.proc, localcatalog.Call{Kind: localcatalog.Deregister, Deregistration: catalog.Deregistration{Node: "a1", ServiceID: "web"}})
-	}},
-	{"healthy services are not reaped", "", func(_ *runner, a *host) { a.onReaped("web") }},
 
-	{"DNS responses match the catalog", "", func(r *runner, _ *host) {
-		r.check.Discovery.LookedUp(r.hosts[0], "web", r.now, check.Answer{})
-	}},
 	{"DNS stays available", "", func(r *runner, a *host) {
 		r.setCalmFor(2 * check.BoundCalm)
 		r.check.Discovery.LookedUp(a, "web", r.now, check.Answer{Err: dns.ErrServerFailure})
@@ -74,32 +59,13 @@ var agentViolations = []struct {
 		r.check.Discovery.LookedUp(a, "web", r.now, check.Answer{Places: []dns.Place{{Node: "a1", Port: uint16(a.app("web").def.Spec.Port)}}})
 	}},
 
-	{"prepared query results match the catalog", "wait 10s\n", func(r *runner, _ *host) {
-		r.check.Discovery.Executed(r.hosts[0], r.hosts[0].proc.server.View(), &webQuery, r.now, check.Answer{})
-	}},
 	{"prepared queries stop returning critical instances", "wait 10s\n", func(r *runner, a *host) {
 		r.setCalmFor(2 * check.BoundCalm)
 		a.app("web").status, a.app("web").since = catalog.Critical, 0 // without the agent noticing
 		web := dns.Place{Node: "a1", Port: uint16(a.app("web").def.Spec.Port)}
 		r.check.Discovery.Executed(r.hosts[0], r.hosts[0].proc.server.View(), &webQuery, r.now+time.Hour, check.Answer{Places: []dns.Place{web}})
 	}},
-	{"a prepared query is deleted with its session", "session s1\nquery q web session=s1\nwait 1s\n", func(r *runner, _ *host) {
-		v := *r.hosts[0].proc.server.View()
-		v.KV = kv.New()
-		r.check.Discovery.Bound(r.hosts[0], &v)
-	}},
 
-	{"a user event is delivered at most once", "", func(r *runner, a *host) {
-		r.check.UserEvents.Took(a.proc, []swim.UserEvent{{Name: "deploy"}, {Name: "deploy"}})
-	}},
-	{"a user event reaches every member", "", func(r *runner, _ *host) {
-		r.check.UserEvents.Fired(r.hosts[0].proc, swim.UserEvent{Name: "deploy"}) // but never delivered
-		r.run(r.now + 15*time.Second)
-		r.check.UserEvents.Quiet()
-	}},
-	{"only a member raises its incarnation", "", func(r *runner, _ *host) {
-		r.check.News(r.hosts[0].proc, []swim.Event{{Kind: swim.Updated, Member: swim.Member{Name: "a1", Incarnation: 99}}})
-	}},
 	{"dead members are not resurrected", "", func(r *runner, a *host) {
 		r.check.News(r.hosts[0].proc, []swim.Event{{Kind: swim.Updated, Member: swim.Member{Name: "a1", ID: "a1", State: swim.Dead}}})
 		r.check.News(r.hosts[0].proc, []swim.Event{{Kind: swim.Joined, Member: swim.Member{Name: "a1", ID: "a1"}}})
@@ -109,33 +75,16 @@ var agentViolations = []struct {
 		a.crash() // so only another member's stale list can revive it
 		r.check.News(r.hosts[0].proc, []swim.Event{{Kind: swim.Joined, Member: swim.Member{Name: "a1", ID: "a1"}}})
 	}},
-	{"no healthy member is declared dead", "wait 120s\n", func(r *runner, _ *host) {
-		r.check.News(r.hosts[0].proc, []swim.Event{{Kind: swim.Failed, Member: swim.Member{Name: "a1", ID: "a1", State: swim.Dead}}})
-	}},
 	{"crashed members are eventually detected", "", func(r *runner, a *host) {
 		a.crash()
 		r.check.Liveness.Seen(a, r.now)
 	}},
-	{"live members are eventually seen as alive", "isolate a1\nwait 40s\n", func(r *runner, a *host) { r.check.Liveness.Seen(a, r.now) }},
 
 	{"no live voter is removed", "", func(r *runner, _ *host) {
 		r.fakeStatus(r.hosts[0], func(st *server.Status) {
 			st.ConfigIndex++
 			st.Config = raft.Configuration{Voters: st.Config.Voters[:2]}
 		})
-	}},
-	{"a node that has not left stays in the catalog", "", func(r *runner, _ *host) {
-		r.hosts[0].proc.submit(state.DeregisterCommand(catalog.Deregistration{Node: "a1"}), func(server.Response) {})
-		r.run(r.now + time.Second)
-	}},
-	{"a failed member is marked critical in the catalog", "crash a1\nexpect health a1 critical within 30s\n", func(r *runner, _ *host) {
-		r.hosts[0].proc.submit(state.RegisterCommand(catalog.Registration{
-			Node: catalog.Node{Node: "a1"}, SkipNodeUpdate: true,
-			Checks: []catalog.Check{{Node: "a1", CheckID: catalog.SerfHealth, Status: catalog.Passing}},
-		}), func(server.Response) {})
-		m, _ := r.hosts[0].proc.core.Member("a1")
-		r.check.News(r.hosts[0].proc, []swim.Event{{Kind: swim.Failed, Member: m}})
-		r.run(r.now + 10*time.Second)
 	}},
 }
 

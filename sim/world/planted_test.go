@@ -8,15 +8,15 @@ import (
 
 	"praetor/internal/server"
 	"praetor/internal/state"
-	"praetor/kv"
 	"praetor/raft"
 	"praetor/sim/check"
 	"praetor/sim/history"
 	"praetor/sim/scenario"
 )
 
-// The tests in this file plant bugs and verify that the intended checker detects each
-// one. A checker that has never caught anything proves nothing.
+// A checker that has never caught anything proves nothing. The bugs in package sim/bugs
+// exercise most checkers. The tests in this file fake the violations that other checkers
+// would report first, and the cases of an invariant that no such bug reaches.
 
 // mustViolate runs a scenario with successive seeds until an invariant is violated, and
 // checks that it is the expected one.
@@ -76,10 +76,6 @@ wait 3s
 `, grantAllVotes)
 }
 
-func TestDetectsEntryModifiedInTransit(t *testing.T) {
-	mustViolate(t, "state machine safety", busyCluster, corruptEntry)
-}
-
 func corruptEntry(to string, _ time.Duration, b *server.PeerBody) {
 	if b.Raft == nil || to != "n3" {
 		return
@@ -88,19 +84,6 @@ func corruptEntry(to string, _ time.Duration, b *server.PeerBody) {
 		data := a.Entries[0].Data
 		data[len(data)-1] ^= 1
 	}
-}
-
-func TestDetectsWriteWithoutResponse(t *testing.T) {
-	r := startCluster(t)
-	h := r.leader()
-	h.proc.pending[99] = func(server.Response) {}
-	r.check.Answers.Submitted(h.proc, 99)
-	r.run(r.now + server.DefaultHoldTimeout - time.Millisecond)
-	if r.failed != nil {
-		t.Fatalf("failed before the hold timeout: %v", r.failed)
-	}
-	r.run(r.now + time.Second)
-	r.wantFailure(t, "every request gets exactly one response")
 }
 
 func TestDetectsEndlessRun(t *testing.T) {
@@ -114,28 +97,11 @@ func TestDetectsEndlessRun(t *testing.T) {
 	}
 }
 
-func TestDetectsWritesLostWithWipedDisks(t *testing.T) {
-	mustViolate(t, "acknowledged writes are never lost", `
-servers 3 expect=3
-expect leader within 5s
-put color red
-crash all
-wipe all
-restart all
-expect leader within 10s
-quiet 5s
-`, nil)
-}
-
 func TestDetectsAcknowledgedWriteMissingFromLog(t *testing.T) {
 	r := startCluster(t)
 	r.check.Answered(&history.Op{Ask: history.Ask{Key: "a"}, Reply: history.Reply{Index: 1 << 40, Outcome: history.Acked}, At: 1 << 40, Changed: true}, nil)
 	r.check.Quiet()
 	r.wantFailure(t, "acknowledged writes are never lost")
-}
-
-func TestDetectsFalseRejection(t *testing.T) {
-	mustViolate(t, "a rejected write has no effect", busyCluster, fakeRejection)
 }
 
 func fakeRejection(_ string, _ time.Duration, b *server.PeerBody) {
@@ -144,18 +110,10 @@ func fakeRejection(_ string, _ time.Duration, b *server.PeerBody) {
 	}
 }
 
-func TestDetectsWrongAcknowledgedIndex(t *testing.T) {
-	mustViolate(t, "acknowledged writes are committed", busyCluster, corruptReplyIndex)
-}
-
 func corruptReplyIndex(_ string, _ time.Duration, b *server.PeerBody) {
 	if b.Reply != nil {
 		b.Reply.Result.Index++
 	}
-}
-
-func TestQuietDetectsIsolatedServer(t *testing.T) {
-	mustViolate(t, "live members are eventually seen as alive", busyCluster+"isolate n2\nquiet 75s\n", nil)
 }
 
 func TestQuietDetectsFailedAgentSeenAlive(t *testing.T) {
@@ -165,18 +123,6 @@ func TestQuietDetectsFailedAgentSeenAlive(t *testing.T) {
 	if r.failed == nil || r.failed.Rule != "crashed members are eventually detected" {
 		t.Errorf("failure = %v, want the crashed agent to be reported", r.failed)
 	}
-}
-
-func TestQuietDetectsLaggingReplica(t *testing.T) {
-	mustViolate(t, "all servers catch up", `
-servers 3 expect=3
-expect leader n1 within 5s
-expect members 3 alive within 5s
-wait 1s
-cut n3 n1,n2
-put color red
-quiet 30s
-`, nil)
 }
 
 // startCluster returns a world with three running servers.
@@ -198,29 +144,6 @@ func (r *runner) wantFailure(t *testing.T, rule string) {
 	if r.failed == nil || !strings.HasPrefix(r.failed.Rule, rule) {
 		t.Errorf("failure %v, want %q", r.failed, rule)
 	}
-}
-
-func TestDetectsStaleCatalog(t *testing.T) {
-	r := startCluster(t)
-	r.check.Quiet()
-	if r.failed != nil {
-		t.Fatal(r.failed)
-	}
-	r.hosts[2].crash() // gossip has no time to notice
-	r.disabledRules = []string{"crashed members are eventually detected"}
-	r.check.Quiet()
-	r.wantFailure(t, "the catalog agrees with gossip")
-}
-
-func TestDetectsDifferentStatesAtSameIndex(t *testing.T) {
-	r := startCluster(t)
-	other := *r.hosts[1].proc.server.View()
-	putAndWait(r, "n1", "a", "1")
-	v := *r.hosts[0].proc.server.View()
-	v.Index = other.Index
-	r.check.Wrote(r.hosts[1].proc, &server.Effects{Snapshot: &server.SnapshotTask{View: &other}})
-	r.check.Wrote(r.hosts[0].proc, &server.Effects{Snapshot: &server.SnapshotTask{View: &v}})
-	r.wantFailure(t, "same index, same state")
 }
 
 func putAndWait(r *runner, via, key, value string) {
@@ -284,28 +207,21 @@ func TestFailureReportsInvariantAndLocation(t *testing.T) {
 	}
 }
 
-func TestDetectsImpossibleOperationOrder(t *testing.T) {
-	for _, c := range []struct {
-		name string
-		run  func(*runner)
-		rule string
-	}{
-		{"a write with a lower index than an earlier one", func(r *runner) {
-			r.check.Answered(&history.Op{Ask: history.Ask{Key: "a"}, Floor: []history.Floor{{Key: "a", Index: 9}}, Reply: history.Reply{Index: 8, Outcome: history.Acked}, At: 8}, nil)
-		}, "writes are linearizable"},
-		{"a read of a value that was never written", func(r *runner) {
-			r.check.Answered(&history.Op{Ask: history.Ask{Kind: history.Get, Key: "a"}, Reply: history.Reply{Outcome: history.Acked, Found: []history.Row{{Key: "a", Value: "ghost", Index: 8, ID: 1}}}}, r.hosts[0].proc)
-		}, "reads return only written values"},
-		{"an older read after a newer one", func(r *runner) {
-			putAndWait(r, "n1", "a", "1")
-			r.check.Answered(&history.Op{Ask: history.Ask{Kind: history.Get, Key: "a"}, Floor: []history.Floor{{Key: "a", Index: 9}}, Reply: history.Reply{Outcome: history.Acked, Index: 8}}, r.hosts[0].proc)
-		}, "reads are linearizable"},
-	} {
-		r := startCluster(t)
-		c.run(r)
-		t.Log(c.name)
-		r.wantFailure(t, c.rule)
-	}
+func TestDetectsWriteBelowEarlierIndex(t *testing.T) {
+	r := startCluster(t)
+	r.check.Answered(&history.Op{
+		Ask: history.Ask{Key: "a"}, Floor: []history.Floor{{Key: "a", Index: 9}},
+		Reply: history.Reply{Index: 8, Outcome: history.Acked}, At: 8,
+	}, nil)
+	r.wantFailure(t, "writes are linearizable")
+}
+
+// Only one of a transaction's operations takes effect.
+func TestDetectsPartialTransaction(t *testing.T) {
+	r := startCluster(t)
+	putAndWait(r, "n1", "p/x", "1")
+	r.startOp("c1", r.hostNamed("n1"), history.Ask{Kind: history.TxnGet, Key: "p"}, func(*history.Op) {})
+	r.wantFailure(t, "transactions are atomic")
 }
 
 func TestPanicFailsRunWithStackTrace(t *testing.T) {
@@ -316,14 +232,6 @@ func TestPanicFailsRunWithStackTrace(t *testing.T) {
 	if !strings.Contains(r.failed.Detail, "planted_test.go") {
 		t.Errorf("the stack is missing: %v", r.failed)
 	}
-}
-
-func TestDetectsSpinningServer(t *testing.T) {
-	r := startCluster(t)
-	for range 1001 {
-		r.hosts[0].proc.checkNotSpinning()
-	}
-	r.wantFailure(t, "deadlines advance")
 }
 
 func TestUnmetExpectationFails(t *testing.T) {
@@ -400,18 +308,6 @@ func TestExplanationsAreShort(t *testing.T) {
 		t.Errorf("median length = %d lines, want at most 30", median)
 	}
 }
-func TestDetectsSpuriousWakeup(t *testing.T) {
-	r := startCluster(t)
-	putAndWait(r, "n1", "a", "1")
-	n1 := r.hostNamed("n1")
-	op := r.startOp("c", n1, history.Ask{Kind: history.Get, Key: "a", Past: n1.proc.server.View().Index, Wait: time.Minute}, func(*history.Op) {})
-	putAndWait(r, "n1", "b", "2")
-	if r.failed != nil || op.Outcome != history.Pending {
-		t.Fatalf("failure %v, op %v; want a pending watch", r.failed, op)
-	}
-	n1.proc.watches[0].wake()
-	r.wantFailure(t, "watches ignore unrelated writes")
-}
 
 // Each case fakes a response that no server could have sent.
 func TestReadResultsAreCheckedAgainstLog(t *testing.T) {
@@ -461,29 +357,6 @@ func TestDetectsNonLinearizableHistoryAtEnd(t *testing.T) {
 	}
 	r.check.End()
 	r.wantFailure(t, "each key is linearizable")
-}
-
-func TestDetectsCASWithFalseCondition(t *testing.T) {
-	r := startCluster(t)
-	r.check.Answered(&history.Op{Ask: history.Ask{Kind: history.CAS, Key: "a"}, Reply: history.Reply{Outcome: history.Acked, Index: 7}, At: 7}, nil)
-	r.wantFailure(t, "check-and-set compares the current index")
-}
-
-// In the first case only one of a transaction's operations takes effect. In the second,
-// the response does not reflect the transaction's own writes.
-func TestDetectsPartialTransaction(t *testing.T) {
-	r := startCluster(t)
-	putAndWait(r, "n1", "p/x", "1")
-	r.startOp("c1", r.hostNamed("n1"), history.Ask{Kind: history.TxnGet, Key: "p"}, func(*history.Op) {})
-	r.wantFailure(t, "transactions are atomic")
-
-	r = startCluster(t)
-	old := state.Outcome{Results: make([]state.OpResult, 4)}
-	for i := range old.Results {
-		old.Results[i].Entry = &kv.Entry{Key: "p/x", Value: []byte("1"), ModifyIndex: 5}
-	}
-	r.check.Transactions.Wrote(&history.Op{Ask: history.Ask{Kind: history.Txn, Key: "p", Value: "1"}}, old.Results, 6)
-	r.wantFailure(t, "a transaction reads its own writes")
 }
 
 // A single server becomes leader in the same event in which it starts. The entries in
