@@ -80,6 +80,13 @@
 //
 //	go test ./internal/faulttest -run TestBusySite -v -fault "kill the leader"
 //
+// # Scripts
+//
+// The remaining tests follow fixed steps on the same cluster, without workloads, to check
+// exact delays, messages and rare sequences. This command prints the delays of a failover:
+//
+//	go test ./internal/faulttest -run TestFailover -v
+//
 // # Reports
 //
 // In a report, s12 is a server, the second machine of dc1, and c24 is a client agent,
@@ -101,6 +108,7 @@
 //	slowlink_test.go   slow transfers; stall_test.go has the users who stop reading
 //	site_test.go       the busy site's layouts and failures; sitetrial_test.go injects them
 //	siteload_test.go   its users; sitecost_test.go measures and limits what a failure costs
+//	script_test.go     runs scripts, such as those in failover_test.go and bindings_test.go
 //	replicas_test.go   the comparison of the servers' states
 //	workloads_test.go  the list of workloads; user_test.go and request_test.go run them
 //

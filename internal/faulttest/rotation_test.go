@@ -58,12 +58,18 @@ func rotateKey(in *incident) {
 	}
 }
 
-// startGuest starts an agent that is not part of the cluster. change modifies its
-// configuration first.
-func (in *incident) startGuest(dc *datacenter, server bool, change func(*node)) *node {
+// newGuest returns a machine that is not part of the cluster. It has no configuration yet.
+func (in *incident) newGuest(dc *datacenter, server bool) *node {
 	o := in.operator
 	n := in.newNode(dc, fmt.Sprint("guest", len(o.guests)+1), address(8, len(o.guests)+1), server)
 	o.guests = append(o.guests, n)
+	return n
+}
+
+// startGuest starts an agent that is not part of the cluster. change modifies its
+// configuration first.
+func (in *incident) startGuest(dc *datacenter, server bool, change func(*node)) *node {
+	n := in.newGuest(dc, server)
 	n.configure()
 	change(n)
 	n.mayExit.Store(true)

@@ -1,9 +1,7 @@
 package faulttest
 
 import (
-	"log/slog"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 )
@@ -22,29 +20,11 @@ func TestStatusDuringOutages(t *testing.T) {
 	}
 }
 
-// logRecorder collects an agent's log.
-type logRecorder struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *logRecorder) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(b)
-}
-
-func (l *logRecorder) count(s string) int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.Count(l.text.String(), s)
-}
-
 func TestLostQuorumIsLoggedOnce(t *testing.T) {
 	inject := func(in *incident) {
-		s, log := in.dc.servers, new(logRecorder)
+		s := in.dc.servers
 		s[2].stop()
-		s[2].log = slog.New(slog.NewTextHandler(log, nil))
+		log := s[2].recordLog()
 		s[2].start()
 		in.operator.awaitHealth()
 		s[0].kill()
