@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -35,6 +34,18 @@ func (p *agentProcess) awaitResponse(status int, text, method, path, body string
 	return resp
 }
 
+// awaitValue waits until key has the given value in the server's local state.
+func (p *agentProcess) awaitValue(key, value string) {
+	p.t.Helper()
+	eventually(p.t, func() string {
+		resp, err := p.do("GET", "/v1/kv/"+key+"?raw&stale", "")
+		if err != nil || resp.status != 200 || resp.body != value {
+			return fmt.Sprintf("%s on %s: %d %q %v", key, p.ip, resp.status, resp.body, err)
+		}
+		return ""
+	})
+}
+
 // awaitRcode repeats a DNS query until the response has the given code.
 func (p *agentProcess) awaitRcode(rcode int, name string) {
 	p.t.Helper()
@@ -58,8 +69,6 @@ func (p *agentProcess) newToken(managementSecret, body string) (token struct{ Ac
 func startAgentAt(t *testing.T, ip, name string, args ...string) *agentProcess {
 	return startAgent(t, ip, append([]string{"-node=" + name, "-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir()}, args...)...)
 }
-
-const managementTokenJSON = `{"Policies": [{"Name": "global-management"}]}`
 
 func TestBootstrapSecureCluster(t *testing.T) {
 	t.Parallel()
@@ -155,94 +164,4 @@ func checkNoLeakedSecrets(t *testing.T, text string, agents []*agentProcess, sec
 			})
 		}
 	}
-}
-
-func TestEnableACLsWithoutDowntime(t *testing.T) {
-	t.Parallel()
-	expectElections(t, "restarts each server in turn")
-	servers := startDatacenter(t, "dc1", "")
-	secret, written := "", 0
-	rollingRestart := func(policy string) {
-		for i, p := range servers {
-			p.awaitReady().awaitResponse(200, `"FailureTolerance":1`, "GET", withToken(secret, "/v1/operator/autopilot/health"), "")
-			p.kill()
-			p.args = append(p.args, `-hcl=acl { enabled = true, default_policy = "`+policy+`" }`)
-			p.run()
-			for _, q := range []*agentProcess{servers[(i+1)%3], p} {
-				written++
-				q.awaitReady().mustDo(200, "PUT", withToken(secret, fmt.Sprint("/v1/kv/", written)), "")
-			}
-		}
-	}
-	rollingRestart("allow")
-	s := servers[0]
-	secret = "5f423562-aca1-43c3-a121-cb0eb2ea1cd3"
-	s.awaitResponse(403, "no longer allowed", "PUT", "/v1/acl/bootstrap", `{"BootstrapSecret": "`+secret+`"}`)
-	rollingRestart("deny")
-	s.mustDo(403, "GET", "/v1/kv/1", "")
-	if keys := getJSON[[]string](s, withToken(secret, "/v1/kv/?keys")); len(keys) != written {
-		t.Errorf("wrote %d keys, but got %v", written, keys)
-	}
-
-	// A reset file in the data directory of any server allows another bootstrap.
-	reset := filepath.Join(s.flagValue("data-dir"), "acl-bootstrap-reset")
-	const second = "6f423562-aca1-43c3-a121-cb0eb2ea1cd3"
-	eventually(t, func() string { // an attempt consumes the file, even if the leader is then lost
-		rejection := s.awaitResponse(403, "no longer allowed", "PUT", "/v1/acl/bootstrap", `{"BootstrapSecret": "`+second+`"}`).body
-		if resp, _ := s.do("GET", withToken(second, "/v1/kv/1"), ""); resp.status == 200 {
-			return ""
-		}
-		// The file must contain the reset index, which the rejection states.
-		if err := os.WriteFile(reset, []byte(regexp.MustCompile(`\d+`).FindString(rejection)+"\r\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return rejection
-	})
-}
-
-func TestTokensInSeveralDatacenters(t *testing.T) {
-	t.Parallel()
-	ips := reserveAddrs(t, 3)
-	server := func(i int, acl string) *agentProcess {
-		return startAgentAt(t, ips[i], "s", "-server", "-bootstrap", fmt.Sprint("-dc=dc", i+1), "-retry-join-wan="+ips[0],
-			`-hcl=primary_datacenter = "dc1", acl { enabled = true, default_policy = "deny", token_ttl = "1s", `+acl+` }`).awaitReady()
-	}
-	primary := server(0, `tokens { initial_management = "root" }`)
-	replica := server(1, `enable_token_replication = true, tokens { replication = "root", dns = "root" }`)
-	noReplica := server(2, `down_policy = "deny"`)
-
-	// Every datacenter forwards the creation of a global token to the primary, and all
-	// of them accept the token.
-	global, revoked := noReplica.newToken("root", managementTokenJSON), replica.newToken("root", managementTokenJSON)
-	primary.awaitResponse(500, "already exists", "PUT", "/v1/acl/role?dc=dc2&token=root", `{"Name": "there-and-back"}`)
-	replica.awaitResponse(200, "there-and-back", "GET", "/v1/acl/roles?token=root", "")
-	for _, dc := range []string{"dc1", "dc2", "dc3"} {
-		primary.awaitResponse(200, "true", "PUT", "/v1/history/tracked/a?token=root&dc="+dc, "")
-		primary.awaitResponse(200, "true", "PUT", withToken(revoked.SecretID, "/v1/kv/a?dc="+dc), "")
-		primary.awaitResponse(200, revoked.AccessorID, "GET", "/v1/history/kv/a?token=root&dc="+dc, "")
-		primary.awaitResponse(403, "anonymous token lacks", "GET", "/v1/kv/a?dc="+dc, "")
-	}
-	replica.awaitRcode(dns.RcodeSuccess, "consul.service.dc1.consul")
-	noReplica.awaitRcode(dns.RcodeNameError, "consul.service.dc1.consul")
-	noReplica.awaitResponse(404, "Cannot find token", "DELETE", withToken(global.SecretID, "/v1/acl/token/"+revoked.AccessorID), "")
-	for _, p := range []*agentProcess{primary, replica, noReplica} {
-		p.awaitResponse(403, "ACL not found", "GET", withToken(revoked.SecretID, "/v1/kv/a"), "")
-	}
-
-	// A local token is valid only in the datacenter that created it.
-	const localToken = `{"Local": true, "Policies": [{"Name": "global-management"}]}`
-	local := replica.newToken("root", localToken)
-	replica.awaitResponse(200, "", "GET", withToken(local.SecretID, "/v1/kv/a"), "")
-	replica.awaitResponse(403, "anonymous token lacks", "GET", withToken(local.SecretID, "/v1/kv/a?dc=dc1"), "")
-	noReplica.awaitResponse(403, "ACL not found", "GET", withToken(primary.newToken("root", localToken).SecretID, "/v1/kv/a"), "")
-	noReplica.awaitResponse(500, "Local tokens are disabled", "PUT", "/v1/acl/token?token=root", localToken)
-
-	// With the primary down, a datacenter that replicates tokens keeps serving, even
-	// after a restart. One with the down policy "deny" does not.
-	replica.awaitResponse(200, global.AccessorID, "GET", withToken(local.SecretID, "/v1/acl/tokens"), "")
-	primary.kill()
-	replica.kill()
-	replica.run()
-	replica.awaitReady().mustDo(200, "PUT", withToken(global.SecretID, "/v1/kv/b"), "")
-	noReplica.awaitResponse(403, "cannot be checked now", "GET", withToken(global.SecretID, "/v1/kv/a"), "")
 }

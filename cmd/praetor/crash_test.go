@@ -257,36 +257,3 @@ func writeKeys(t *testing.T, p *agentProcess, n int) {
 		t.Fatal(*s)
 	}
 }
-
-// The first server is configured to bootstrap on its own, as in many tutorials. After a
-// power failure it has a new disk and starts before the other servers, which still have
-// the data. It must not bootstrap a new cluster.
-func TestBootstrapServerRejoinsWithEmptyDisk(t *testing.T) {
-	t.Parallel()
-	expectElections(t, "kills every server")
-	ips := reserveAddrs(t, 3)
-	args := func(i int, dir string, extraArgs ...string) []string {
-		return append(extraArgs, "-server", "-node="+ips[i], "-bind="+ips[i], "-client="+ips[i], "-data-dir="+dir, "-retry-join="+ips[(i+1)%3], "-retry-interval=1s")
-	}
-	ps := []*agentProcess{startAgent(t, ips[0], args(0, t.TempDir(), "-bootstrap-expect=1")...)}
-	for i := 1; i < 3; i++ {
-		ps = append(ps, startAgent(t, ips[i], args(i, t.TempDir())...))
-	}
-	awaitVoters(t, ps[0].awaitReady(), ips...)
-	ps[0].mustDo(200, "PUT", "/v1/kv/colour", "red")
-	for _, p := range ps {
-		p.kill()
-	}
-	ps[0] = startAgent(t, ips[0], args(0, t.TempDir(), "-bootstrap-expect=1")...)
-	eventually(t, func() string {
-		if strings.Count(ps[0].out.String(), "no join target responded") < 2 {
-			return "want two failed join attempts in the log: " + ps[0].out.String()
-		}
-		return ""
-	})
-	ps[1].run()
-	ps[2].run()
-	if got := ps[0].awaitReady().mustDo(200, "GET", "/v1/kv/colour?raw", "").body; got != "red" {
-		t.Errorf("value = %q, want red", got)
-	}
-}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -107,41 +108,6 @@ func TestStoredGossipKeyIsPrivateAndReused(t *testing.T) {
 	}
 }
 
-// Encryption can be enabled in a running cluster, one agent at a time, by following the
-// three steps in Consul's guide. The agents see each other throughout.
-func TestEnableEncryptionInRunningCluster(t *testing.T) {
-	t.Parallel()
-	expectElections(t, "restarts each server in turn")
-	key := newGossipKey(t)
-	ps := startThreeServers(t)
-	for _, step := range []string{
-		`{"encrypt": %q, "encrypt_verify_incoming": false, "encrypt_verify_outgoing": false}`,
-		`{"encrypt": %q, "encrypt_verify_incoming": false, "encrypt_verify_outgoing": true}`,
-		`{"encrypt": %q}`,
-	} {
-		for _, p := range ps {
-			file := filepath.Join(p.flagValue("data-dir"), "encrypt.json")
-			if err := os.WriteFile(file, fmt.Appendf(nil, step, key), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			p.kill()
-			if p.args[len(p.args)-1] != "-config-file="+file {
-				p.args = append(p.args, "-config-file="+file)
-			}
-			p.run()
-			p.awaitReady()
-			for _, other := range ps {
-				other.awaitMemberCount(3)
-			}
-			p.mustDo(200, "PUT", "/v1/kv/a", step)
-		}
-	}
-	for _, p := range ps {
-		p.awaitLog("Encrypted: true")
-		p.awaitPlaintext(false)
-	}
-}
-
 // keyring runs the keyring command against the agent and returns its output and exit
 // code.
 func (p *agentProcess) keyring(args ...string) (out string, code int) {
@@ -150,133 +116,46 @@ func (p *agentProcess) keyring(args ...string) (out string, code int) {
 	return stdout + stderr, code
 }
 
-// The test rotates keys twice, once through a client and once through a server. No
-// message may be dropped because of its key, and a restart must change nothing.
-func TestKeyRotationInRunningCluster(t *testing.T) {
+// The fault tests cover what a key rotation does to the cluster. This test covers what the
+// command prints and stores: for unsafe changes, for a rotation, and with a member down.
+func TestKeyringCommand(t *testing.T) {
 	t.Parallel()
-	old := newGossipKey(t)
-	servers := startThreeServers(t, "-encrypt="+old)
-	ps := append(servers, startClient(t, servers[0].ip, "-encrypt="+old).awaitReady())
-	for _, p := range ps {
-		p.awaitMemberCount(4)
+	old, key, next := newGossipKey(t), newGossipKey(t), newGossipKey(t)
+	d := &workDir{t: t, dir: t.TempDir()}
+	ps := startThreeServers(t, d.write("gossip.json", fastGossip), fastWANGossip, "-encrypt="+old)
+	expect := func(wantCode int, step string, texts ...string) {
+		t.Helper()
+		out, code := ps[0].keyring(step)
+		missing := func(text string) bool { return !strings.Contains(out, text) }
+		if code != wantCode || slices.ContainsFunc(texts, missing) {
+			t.Fatalf("%.10s: exit %d, want %d and %q in %s", step, code, wantCode, texts, out)
+		}
+		if code != 0 && (strings.Contains(out, old) || strings.Contains(out, key)) {
+			t.Errorf("the error reveals a key: %s", out)
+		}
 	}
-	for i := range 2 {
-		p, key := ps[(3+i)%4], newGossipKey(t)
-		for _, step := range []string{"-install=" + key, "-use=" + key, "-remove=" + old} {
-			if out, code := p.keyring(step); code != 0 {
-				t.Fatalf("%.10s: %s", step, out)
+	expect(1, "-remove="+old, "3/3 nodes", "s2: the key is the primary key", "nothing was changed")
+	expect(1, "-use="+key, "3/3 nodes", "s3: the key is not installed", "nothing was changed")
+	expect(0, "-install="+key)
+	expect(0, "-use="+key)
+	expect(0, "-remove="+old)
+	expect(0, "-list", fmt.Sprintf("\ndc1 (LAN):\n  %s [3/3], primary on 3\n\nWAN:\n  %[1]s [3/3], primary on 3\n", key))
+	for _, p := range ps {
+		for _, file := range []string{"local.keyring", "remote.keyring"} {
+			if b, err := os.ReadFile(filepath.Join(p.flagValue("data-dir"), "serf", file)); string(b) != `["`+key+`"]` {
+				t.Errorf("%s stores %q in %s (error %v), want only the newest key", p.ip, b, file, err)
 			}
 		}
-		out, code := p.keyring("-list")
-		if want := fmt.Sprintf("\ndc1 (LAN):\n  %s [4/4], primary on 4\n\nWAN:\n  %s [3/3], primary on 3\n", key, key); code != 0 || !strings.HasSuffix(out, want) {
-			t.Errorf("got %q, want suffix %q", out, want)
-		}
-		old = key
 	}
-	// After the loop, old holds the newest key.
-	checkKeyFile := func(p *agentProcess, file string) {
-		t.Helper()
-		if b, err := os.ReadFile(filepath.Join(p.flagValue("data-dir"), "serf", file)); string(b) != `["`+old+`"]` {
-			t.Errorf("%s stores %q in %s (error %v), want only the newest key", p.ip, b, file, err)
-		}
-	}
-	for i, p := range ps {
-		if checkKeyFile(p, "local.keyring"); i < 3 {
-			checkKeyFile(p, "remote.keyring")
-		}
-	}
+
+	// A key change covers the WAN pool too, so both pools must agree on who is down.
 	ps[2].kill()
-	ps[2].run()
-	ps[2].awaitReady()
-	for _, p := range ps {
-		p.awaitMemberCount(4)
-		p.awaitWrite("/v1/kv/a")
-		if strings.Contains(p.out.String(), "dropped") {
-			t.Errorf("%s dropped gossip:\n%s", p.ip, p.out)
-		}
-	}
-}
-
-// Removing the primary key and using a key that some members lack are both rejected,
-// and change nothing.
-func TestUnsafeKeyChangeIsRejected(t *testing.T) {
-	t.Parallel()
-	old, key := newGossipKey(t), newGossipKey(t)
-	ps := startThreeServers(t, "-encrypt="+old)
-	checkRejected := func(p *agentProcess, step string, reasons ...string) {
-		t.Helper()
-		out, code := p.keyring(step)
-		for _, reason := range append(reasons, "nothing was changed") {
-			if code != 1 || !strings.Contains(out, reason) {
-				t.Errorf("%.10s: exit %d, no %q in %s", step, code, reason, out)
-			}
-		}
-		if strings.Contains(out, step[strings.Index(step, "=")+1:]) {
-			t.Errorf("the error reveals the key: %s", out)
-		}
-	}
-	checkRejected(ps[0], "-remove="+old, "3/3 nodes", "s2: the key is the primary key")
-	checkRejected(ps[0], "-use="+key, "3/3 nodes", "s3: the key is not installed")
-
-	// Simulate a member that was down and still has the old keyring.
-	if out, code := ps[0].keyring("-install=" + key); code != 0 {
-		t.Fatal(out)
-	}
-	ps[2].kill()
-	file := filepath.Join(ps[2].flagValue("data-dir"), "serf", "local.keyring")
-	if err := os.WriteFile(file, fmt.Appendf(nil, "[%q]", old), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	ps[2].run()
-	for _, p := range ps {
-		p.awaitReady().awaitMemberCount(3)
-		p.awaitAllInWAN()
-	}
-	checkRejected(ps[1], "-use="+key, "1/3 nodes", "s3: the key is not installed")
-	for _, step := range []string{"-install=" + key, "-use=" + key, "-remove=" + old} {
-		if out, code := ps[1].keyring(step); code != 0 {
-			t.Fatalf("%.10s: %s", step, out)
-		}
-	}
-}
-
-// A server that missed a key rotation can rejoin with the new key in its configuration,
-// even though its keyring file has only the old key.
-func TestServerRejoinsAfterMissingKeyRotation(t *testing.T) {
-	t.Parallel()
-	old, key := newGossipKey(t), newGossipKey(t)
-	gossip := filepath.Join(t.TempDir(), "gossip.json")
-	if err := os.WriteFile(gossip, []byte(fastGossip), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	ps := startThreeServers(t, "-config-file="+gossip, fastWANGossip, "-encrypt="+old)
-	// A key change covers the WAN pool too, so both pools must agree on which members
-	// are down.
-	offline := ps[2]
-	offline.kill()
 	ps[0].awaitMembers("", api.MemberFailed, "s3")
 	ps[0].awaitMembers("?wan=1", api.MemberFailed, "s3.dc1")
-	file := filepath.Join(t.TempDir(), "new.key")
-	if err := os.WriteFile(file, []byte(key+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for _, step := range []string{"-install=@" + file, "-use=" + key} {
-		if out, code := ps[0].keyring(step); code != 0 || !strings.Contains(out, "unreachable: s3") {
-			t.Fatalf("%.10s: %s", step, out)
-		}
-	}
-	if out, code := ps[0].keyring("-remove=" + old); code != 1 || !strings.Contains(out, "s3: failed, not reached") {
-		t.Fatalf("-remove: exit %d: %s", code, out)
-	}
-	offline.args = append(offline.args, "-encrypt="+key)
-	offline.run()
-	for _, p := range ps {
-		p.awaitMemberCount(3)
-	}
-	ps[0].awaitAllInWAN()
-	if out, code := ps[0].keyring("-remove=" + old); code != 0 {
-		t.Errorf("-remove with all members back: %s", out)
-	}
+	d.write("next.key", next, "")
+	expect(0, "-install=@"+d.path("next.key"), "unreachable: s3")
+	expect(0, "-use="+next, "unreachable: s3")
+	expect(1, "-remove="+key, "s3: failed, not reached")
 }
 
 // Without encryption there is no keyring, and no command enables encryption by

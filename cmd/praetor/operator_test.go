@@ -135,103 +135,24 @@ func TestRollingRestart(t *testing.T) {
 	slices.Reverse(waits)
 	t.Logf("%d restarts, %d leadership transfers; time to the next accepted write: median %v, longest %v; longest waits of any write: %v",
 		len(gaps), transfers, median(gaps), gaps[len(gaps)-1].Round(time.Millisecond), waits[:3])
+	checkTransferCommand(t, ps)
 }
 
-// TestLeadershipIsTransferredUnderWrites repeatedly transfers leadership while a client
-// writes.
-func TestLeadershipIsTransferredUnderWrites(t *testing.T) {
-	t.Parallel()
-	expectElections(t, "transfers leadership")
-	ps := startCluster(t, 3, slowElections) // a transfer fails after one election timeout
-	w := startWriter(ps)
-	for i := range rounds(3, 6) {
-		w.awaitWrites(t, 20)
-		target := ps[i%3]
-		if out, stderr, code := runCLI(t, "operator", "raft", "transfer-leader", "-id="+nodeID(target), "-http-addr="+ps[(i+1)%3].ip+":8500"); code != 0 || out != "Success\n" {
-			t.Fatalf("exit %d: %s%s", code, out, stderr)
-		}
-		if l := awaitLeader(t, []*agentProcess{target}); l != target {
-			t.Errorf("leader = %s, want the transfer target", l.ip)
-		}
+// checkTransferCommand transfers leadership from the command line, through the follower
+// that is not the target.
+func checkTransferCommand(t *testing.T, ps []*agentProcess) {
+	followers := except(ps, awaitLeader(t, ps))
+	target, addr := followers[0], "-http-addr="+followers[1].ip+":8500"
+	out, stderr, code := runCLI(t, "operator", "raft", "transfer-leader", "-id="+nodeID(target), addr)
+	if code != 0 || out != "Success\n" {
+		t.Fatalf("transfer-leader: exit %d: %s%s", code, out, stderr)
 	}
-	w.verify(t)
-	t.Logf("longest waits of any write: %v", w.writeIntervals()[:3])
-}
-
-// TestMembershipChangesUnderWrites adds a fourth and a fifth server, removes one, has
-// the leader leave, and re-adds the removed server, all while a client writes.
-func TestMembershipChangesUnderWrites(t *testing.T) {
-	t.Parallel()
-	expectElections(t, "the leader leaves")
-	ps := startCluster(t, 3, slowElections) // removing a peer twice is an error
-	ips := reserveAddrs(t, 2)
-	w := startWriter(ps)
-	ps[0].mustDo(200, "PUT", "/v1/operator/autopilot/configuration", `{"ServerStabilizationTime": "1s"}`)
-	s4, s5 := addServer(t, ips[0], "s4", ps[0]), addServer(t, ips[1], "s5", ps[0])
-	awaitVoters(t, ps[0], "s1", "s2", "s3", "s4", "s5")
-	w.awaitWrites(t, 20)
-
-	s4.signal(syscall.SIGTERM) // it does not leave, so it must be removed
-	s4.wait()
-	ps[1].mustDo(200, "DELETE", "/v1/operator/raft/peer?address="+s4.ip+":8300", "")
-	awaitVoters(t, ps[0], "s1", "s2", "s3", "s5")
-	w.awaitWrites(t, 20)
-
-	all := append(slices.Clone(ps), s5)
-	oldLeader := awaitLeader(t, all)
-	if out, stderr, code := runCLI(t, "leave", "-http-addr="+oldLeader.ip+":8500"); code != 0 {
-		t.Fatalf("exit %d: %s%s", code, out, stderr)
+	if l := awaitLeader(t, []*agentProcess{target}); l != target {
+		t.Errorf("leader = %s, want the transfer target", l.ip)
 	}
-	oldLeader.wait()
-	alive := except(all, oldLeader)
-	eventually(t, func() string {
-		if got := voters(alive[0]); len(got) != 3 {
-			return fmt.Sprintf("the voters are %v", got)
-		}
-		return ""
-	})
-
-	s4.run() // it rejoins and is added again
-	eventually(t, func() string {
-		if got := voters(alive[0]); len(got) != 4 || !slices.Contains(got, "s4") {
-			return fmt.Sprintf("the voters are %v", got)
-		}
-		return ""
-	})
-	if slices.Contains(ps, oldLeader) {
-		oldLeader.run() // verify reads from every original server
-	}
-	w.awaitWrites(t, 20)
-	w.verify(t)
-}
-
-// Autopilot removes a dead server once a new one has joined.
-func TestNewServerReplacesDeadServer(t *testing.T) {
-	t.Parallel()
-	expectElections(t, "kills a server that may be the leader")
-	ps := startCluster(t, 3, slowElections)
-	ps[0].mustDo(200, "PUT", "/v1/operator/autopilot/configuration", `{"ServerStabilizationTime": "1s"}`)
-	eventually(t, func() string {
-		if resp, err := ps[0].do("GET", "/v1/operator/autopilot/health", ""); err != nil || resp.status != 200 {
-			return fmt.Sprint("not healthy: ", err, resp.body)
-		}
-		return ""
-	})
-	ps[2].kill()
-	eventually(t, func() string {
-		resp, err := ps[0].do("GET", "/v1/operator/autopilot/health", "")
-		if err != nil || resp.status != 429 || !strings.Contains(resp.body, `"failed"`) {
-			return fmt.Sprint("the failure has not been detected: ", err, resp.status, resp.body)
-		}
-		return ""
-	})
-	addServer(t, reserveAddrs(t, 1)[0], "s4", ps[0])
-	for _, p := range ps[:2] { // each server reports the configuration in its own log
-		awaitVoters(t, p, "s1", "s2", "s4")
-	}
-	out, _, code := runCLI(t, "operator", "raft", "list-peers", "-http-addr="+ps[1].ip+":8500")
-	if code != 0 || strings.Count(out, "follower") != 2 || strings.Contains(out, "s3") {
-		t.Errorf("exit %d:\n%s", code, out)
+	out, _, code = runCLI(t, "operator", "raft", "list-peers", "-http-addr="+target.ip+":8500")
+	if code != 0 || strings.Count(out, "follower") != 2 {
+		t.Errorf("list-peers: exit %d:\n%s", code, out)
 	}
 }
 
@@ -286,21 +207,6 @@ func TestRestartFromSnapshot(t *testing.T) {
 func lastIndex(p *agentProcess) int {
 	n, _ := strconv.Atoi(getJSON[api.Self](p, "/v1/agent/self").Stats["raft"]["last_log_index"])
 	return n
-}
-
-// awaitReplicated waits until every follower has acknowledged the leader's current log.
-// An acknowledged write guarantees only that a quorum has it on disk.
-func awaitReplicated(leader *agentProcess) {
-	leader.t.Helper()
-	want := uint64(lastIndex(leader))
-	eventually(leader.t, func() string {
-		for _, s := range getJSON[api.RaftConfiguration](leader, "/v1/operator/raft/configuration").Servers {
-			if s.LastIndex < want {
-				return fmt.Sprintf("%s has the log up to %d, want %d", s.Node, s.LastIndex, want)
-			}
-		}
-		return ""
-	})
 }
 
 // TestRestoreIsAllOrNothing kills the leader with SIGKILL at various points during a

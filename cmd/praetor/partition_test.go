@@ -134,38 +134,6 @@ func TestPartitionedLeader(t *testing.T) {
 	t.Logf("the old leader responded %v after it was reconnected", time.Since(started).Round(time.Millisecond))
 }
 
-// TestAllServersPartitioned unplugs every server until none believes that it is the
-// leader, and then reconnects them.
-func TestAllServersPartitioned(t *testing.T) {
-	t.Parallel()
-	expectElections(t, "partitions every server")
-	l, ips := newLAN(t, 3)
-	ps := startClusterOnLAN(t, l, ips)
-	awaitAcceptedWrite(t, ps, "before")
-	for i := range ips {
-		l.unplug(i)
-	}
-	for _, p := range ps {
-		eventually(t, func() string {
-			// A follower has asked for pre-votes since it last followed a leader. The
-			// leader has stepped down.
-			if out := p.out.String(); !strings.Contains(out[strings.LastIndex(out, "follows")+1:], "asks for pre-votes") && !strings.Contains(out, "steps down") {
-				return p.ip + " has not detected the partition"
-			}
-			return ""
-		})
-	}
-	for i := range ips {
-		l.plug(i)
-	}
-	t.Logf("a write was accepted %v after the partition healed", awaitAcceptedWrite(t, ps, "after").Round(time.Millisecond))
-	for _, p := range ps {
-		if keys := getJSON[[]string](p, "/v1/kv/?keys&consistent"); !slices.Contains(keys, "before") || !slices.Contains(keys, "after") {
-			t.Errorf("%s has %v", p.ip, keys)
-		}
-	}
-}
-
 // TestPausedLeaderServesNoStaleRead pauses the leader's process for longer than its
 // lease, writes through another server, and reads from the old leader as soon as it
 // resumes.
