@@ -222,7 +222,9 @@ func BenchmarkSessions(b *testing.B) {
 		}
 	}
 	create := func(id string) Command {
-		return Command{Op: OpSessionCreate, Create: &Session{ID: id, Node: "n1", Behavior: BehaviorDelete, TTL: time.Minute, NodeChecks: []string{"serfHealth"}}}
+		return Command{Op: OpSessionCreate, Create: &Session{
+			ID: id, Node: "n1", Behavior: BehaviorDelete, TTL: time.Minute, NodeChecks: []string{"serfHealth"},
+		}}
 	}
 	txn := New().Txn()
 	for i := range 10_000 {

@@ -53,7 +53,8 @@ func randomCommand(rng *rand.Rand, index uint64, s *State) Command {
 }
 
 func randomLockCommand(rng *rand.Rand, index uint64, s *State) Command {
-	c := Command{Key: fmt.Sprint("k", rng.IntN(6)), Session: fmt.Sprint("s", rng.IntN(8)), Value: []byte(fmt.Sprint(rng.IntN(2)))}
+	c := Command{Key: fmt.Sprint("k", rng.IntN(6)), Session: fmt.Sprint("s", rng.IntN(8))}
+	c.Value = []byte(fmt.Sprint(rng.IntN(2)))
 	switch n := rng.IntN(100); {
 	case n < 40:
 		c.Op = OpAcquire

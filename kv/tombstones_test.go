@@ -30,7 +30,7 @@ func TestReapRaisesIndexesToNewestDiscardedTombstone(t *testing.T) {
 			_, got[2] = s.Session(id, nil)
 			_, got[3] = s.NodeSessions(node, nil)
 			if got != want {
-				t.Errorf("reap up to %d, %s: key, prefix, session and node have indexes %v, want %v", upTo, name, got, want)
+				t.Errorf("reap up to %d, %s: key, prefix, session, node = %v, want %v", upTo, name, got, want)
 			}
 		}
 	}

@@ -171,7 +171,8 @@ func TestSecondaryAcceptsRebuiltPrimaryWithRecoveryToken(t *testing.T) {
 		for _, n := range []*node{a, b} {
 			n.config["primary_datacenter"] = "dc1"
 			n.config["acl"] = object{
-				"enabled": true, "default_policy": "deny", "down_policy": "deny", "tokens": object{"agent_recovery": "rescue"},
+				"enabled": true, "default_policy": "deny", "down_policy": "deny",
+				"tokens": object{"agent_recovery": "rescue"},
 			}
 		}
 		in.start(b, a)
@@ -201,7 +202,8 @@ func TestRestartedServerRemembersDatacenters(t *testing.T) {
 	t.Run("after an upgrade", func(t *testing.T) {
 		runTwoDatacenters(t, plainLayout(1, 1), func(in *incident, a, b *node) {
 			u := in.viaAgent(a)
-			u.do("POST", "query", `{"Name": "q", "Service": {"Service": "db", "Failover": {"Datacenters": ["dc2"]}}}`).wantOK()
+			query := `{"Name": "q", "Service": {"Service": "db", "Failover": {"Datacenters": ["dc2"]}}}`
+			u.do("POST", "query", query).wantOK()
 			a.kill()
 			b.kill()
 			panicOnError(a.removeData(datadir.Bindings.String()))

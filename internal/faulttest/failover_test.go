@@ -143,7 +143,8 @@ func TestFailoverMovesBlockingQuery(t *testing.T) {
 			path := fmt.Sprint("kv/a?wait=30s&index=", f.get("kv/a").index())
 			f.concurrently(2, func(u *user, i int) {
 				if i == 0 { // the fault occurs after 5s, and the query has another 4s to return
-					u.asserting(queriesSurvive).send("GET", path+"&raw", nil).wantBody("changed").wantWithin(9 * time.Second)
+					r := u.asserting(queriesSurvive).send("GET", path+"&raw", nil)
+					r.wantBody("changed").wantWithin(9 * time.Second)
 					return
 				}
 				u.sleep(5 * time.Second)
@@ -158,7 +159,8 @@ func TestFailoverMovesBlockingQuery(t *testing.T) {
 // A server that has lost its leader rejects a write without applying it, so the write
 // is retried on another server.
 func TestFailoverSkipsServerWithoutLeader(t *testing.T) {
-	for name, via := range map[string]func(*failover) *node{"client": (*failover).client, "dc2": (*failover).remoteServer} {
+	forwarders := map[string]func(*failover) *node{"client": (*failover).client, "dc2": (*failover).remoteServer}
+	for name, via := range forwarders {
 		for kind, request := range map[string]func(*user) *response{"write": writeOnce, "txn": txnOnce} {
 			runFailover(t, name+"/"+kind, (name == "dc2") == (kind == "txn"), func(f *failover) {
 				f.forward(via(f), f.follower)

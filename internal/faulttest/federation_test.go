@@ -24,7 +24,9 @@ func TestThreeDatacenters(t *testing.T) {
 		in.start(dc2.servers...)
 		third := in.startServer("s31", "dc3")
 		for _, n := range slices.Concat(dc1.servers, dc2.servers, []*node{third}) {
-			in.within(time.Minute, func() { in.viaAgent(n).get("agent/members?wan=1").wantField("*.Status", repeatWord("1", 7)) })
+			in.within(time.Minute, func() {
+				in.viaAgent(n).get("agent/members?wan=1").wantField("*.Status", repeatWord("1", 7))
+			})
 			in.viaAgent(n).get("catalog/datacenters").wantField("#", 3).wantField("0", n.dc.name)
 			in.awaitLeader(n)
 		}

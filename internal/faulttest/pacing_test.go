@@ -56,7 +56,8 @@ func TestWritesAreHeldForLimitedTime(t *testing.T) {
 			in.sleep(time.Second)
 			d := in.timeWrites(n)
 			// The leader may have had a write of its own in flight.
-			if early, _ := slices.BinarySearch(d, d[0]+maxWriteHold/2); early < holdThreshold-1 || early >= 2*holdThreshold {
+			early, _ := slices.BinarySearch(d, d[0]+maxWriteHold/2)
+			if early < holdThreshold-1 || early >= 2*holdThreshold {
 				in.failf("%s did not hold %d writes, want about %d: %v", n, early, holdThreshold, d)
 			}
 			if slices.Max(d) > d[0]+3*maxWriteHold {

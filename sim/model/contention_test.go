@@ -56,10 +56,12 @@ func TestLocksMatchModel(t *testing.T) {
 func (g generator) identityCommand() Command {
 	name := pick(g, nodeNames...)
 	if g.IntN(5) == 0 {
-		return Command{Catalog: &catalog.Command{Op: catalog.OpDeregister, Deregistration: catalog.Deregistration{Node: name}}}
+		d := catalog.Deregistration{Node: name}
+		return Command{Catalog: &catalog.Command{Op: catalog.OpDeregister, Deregistration: d}}
 	}
+	node := catalog.Node{Node: name, ID: maybe(g, 2, pick(g, nodeIDs...)), Address: pick(g, addresses[:2]...)}
 	r := catalog.Registration{
-		Node:           catalog.Node{Node: name, ID: maybe(g, 2, pick(g, nodeIDs...)), Address: pick(g, addresses[:2]...)},
+		Node:           node,
 		SkipNodeUpdate: g.IntN(4) == 0,
 		Checks:         maybe(g, 2, []catalog.Check{{CheckID: catalog.SerfHealth, Status: pick(g, statuses...)}}),
 	}
