@@ -135,14 +135,20 @@ func (s *Server) blockedReason() string {
 // whole log, so it is intended for tests and the simulator.
 func (s *Server) Check() error { return s.raft.Check() }
 
-// A RaftReader gives read-only access to a server's Raft log. The methods are those of
-// [raft.Raft].
+// A RaftReader gives read-only access to a server's Raft state. The methods are those
+// of [raft.Raft].
 type RaftReader interface {
 	FirstIndex() raft.Index
 	LastIndex() raft.Index
 	TermAt(raft.Index) raft.Term
 	Newcomer() bool
+	Stable() raft.Index
+	Committed() raft.Index
+	Term() raft.Term
+	Role() raft.Role
+	Leader() raft.NodeID
+	Peers() []raft.PeerStatus
 }
 
-// Raft lets the simulator draw the server's log.
+// Raft lets the simulator draw the server's log and check its Raft state.
 func (s *Server) Raft() RaftReader { return s.raft }

@@ -111,6 +111,8 @@ type Checkers struct {
 
 	disks           *diskChecker
 	log             *logChecker
+	leaders         *leaderChecker
+	votes           *voteChecker
 	writes          *writeChecker
 	contacts        *contactChecker
 	stale           *staleReadChecker
@@ -155,7 +157,8 @@ func New(w World) *Checkers {
 	c.Discovery = &discoveryChecker{w}
 	c.Homes = &clientClusterChecker{World: w, disks: c.disks}
 	c.Datacenters = &datacenterChecker{w}
-	leaders := &leaderChecker{World: w, disks: c.disks}
+	c.leaders = &leaderChecker{World: w, disks: c.disks}
+	c.votes = &voteChecker{World: w, disks: c.disks}
 
 	// Checkers receive each event in this order, and the first violation ends the run.
 	// The checkers closest to a root cause therefore come first.
@@ -163,10 +166,10 @@ func New(w World) *Checkers {
 		&truncationChecker{w, c.disks},
 		c.disks,
 		&durabilityChecker{w, c.disks},
-		leaders,
-		&commitChecker{World: w, disks: c.disks, leaders: leaders, log: c.log},
+		c.leaders,
+		&commitChecker{World: w, disks: c.disks, leaders: c.leaders, log: c.log},
 		&configChecker{World: w, disks: c.disks},
-		&voteChecker{World: w, disks: c.disks},
+		c.votes,
 		&transferChecker{World: w, disks: c.disks},
 		c.contacts,
 		&voterChecker{World: w, contacts: c.contacts},
@@ -204,14 +207,20 @@ func New(w World) *Checkers {
 // before the first agent starts.
 func (c *Checkers) Strict() {
 	w := c.World
-	c.claims, c.periods, c.barriers = &claimChecker{World: w, gossip: c.gossip}, &probeTimingChecker{World: w}, &barrierChecker{w, c.log}
+	leases := &leaseChecker{World: w}
+	c.claims, c.periods = &claimChecker{World: w, gossip: c.gossip}, &probeTimingChecker{World: w}
+	c.barriers = &barrierChecker{w, c.log, leases}
 	c.Registry = &registryChecker{World: w}
 	for _, checker := range []any{
 		c.claims,
 		c.periods,
 		c.Registry,
 		&messageChecker{World: w, disks: c.disks, log: c.log},
-		&leaseChecker{World: w},
+		&ackChecker{World: w, disks: c.disks, leaders: c.leaders},
+		&electionChecker{World: w, votes: c.votes},
+		leases,
+		&raftStatusChecker{World: w},
+		&ageChecker{World: w},
 		&maintenanceChecker{World: w, disks: c.disks},
 	} {
 		c.add(checker)

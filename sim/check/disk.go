@@ -105,6 +105,16 @@ func (d *expectedDisk) allows(recovered Image) bool {
 	return image.equal(recovered)
 }
 
+// isDurable reports whether the entry that the log now has at index i, or the snapshot
+// that ends there, is confirmed durable.
+func (d *expectedDisk) isDurable(i raft.Index) bool {
+	e, ok := d.written.entry(i)
+	if i == d.written.base {
+		e, ok = raft.Entry{Index: i, Term: d.written.snapshotTerm}, true
+	}
+	return i <= d.durable.Last() && (!ok || d.durable.contains(e))
+}
+
 // Image is the expected Raft state on a disk. Entries covered by a snapshot may be
 // compacted at any time, so the index of the first entry is not significant.
 type Image struct {

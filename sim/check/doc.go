@@ -25,9 +25,9 @@
 // behavior violates it. A new checker type must also be added to [New].
 //
 // Some checkers run only in strict mode ([Checkers.Strict]). They check every message
-// and timer against the protocol: messages.go and leases.go for Raft, claims.go and
-// periods.go for gossip, registry.go for an agent's health checks, and maintenance.go
-// for the servers' background work.
+// and timer against the protocol: messages.go, acks.go and leases.go for Raft,
+// claims.go and periods.go for gossip, registry.go for an agent's health checks, and
+// maintenance.go for the servers' background work.
 //
 // # Where to start
 //

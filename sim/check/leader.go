@@ -1,6 +1,8 @@
 package check
 
 import (
+	"slices"
+
 	"praetor/internal/server"
 	"praetor/raft"
 )
@@ -23,7 +25,8 @@ type leaderChecker struct {
 // termLeaders records the leaders of one cluster.
 type termLeaders struct {
 	leaders     map[raft.Term]leaderProcess
-	highestTerm raft.Term // highest term in leaders
+	logs        map[raft.Term]*Image // each leader's log when it was elected
+	highestTerm raft.Term            // highest term in leaders
 }
 
 // leaderProcess identifies the server that was leader in a term.
@@ -50,6 +53,9 @@ func (c *leaderChecker) After(a Agent, st *server.Status) {
 	}
 	*lastLeaderTerm = st.Term
 	c.recordLeader(t, st.Term, leaderProcess{a.Host(), a.Life()})
+	log := c.disks.forAgent(a).written
+	log.entries = slices.Clone(log.entries)
+	t.logs[st.Term] = &log
 	for _, other := range runningServers(c) {
 		if old := other.Server().Status(); other.Host() != a.Host() && old.Leading && c.disks.clusterOf(other) == id {
 			c.checkLease(t, other, old)
@@ -74,7 +80,7 @@ func (c *leaderChecker) recordLeader(t *termLeaders, term raft.Term, l leaderPro
 	old, known := t.leaders[term]
 	if !known {
 		if t.leaders == nil {
-			t.leaders = map[raft.Term]leaderProcess{}
+			t.leaders, t.logs = map[raft.Term]leaderProcess{}, map[raft.Term]*Image{}
 		}
 		t.leaders[term], t.highestTerm = l, max(t.highestTerm, term)
 		return
@@ -82,4 +88,18 @@ func (c *leaderChecker) recordLeader(t *termLeaders, term raft.Term, l leaderPro
 	if old != l {
 		c.Fail(ruleElection, hostNames(old.host, l.host), "both are leader in term %d", term)
 	}
+}
+
+// entryOf returns the index and term of the entry at index i in the log of a term's
+// leader, if they are known. A leader only appends, so the entries past the log that it
+// was elected with are from its own term.
+func (c *leaderChecker) entryOf(id raft.ClusterID, term raft.Term, i raft.Index) (raft.Entry, bool) {
+	log := c.clusters.of(id).logs[term]
+	switch {
+	case log == nil:
+		return raft.Entry{}, false
+	case i > log.Last():
+		return raft.Entry{Index: i, Term: term}, true
+	}
+	return log.entry(i)
 }

@@ -74,7 +74,7 @@ func (c *leaseChecker) Received(a Agent, _ Host, body server.PeerBody) {
 			l.leaseEnd = a.Now() + minElectionTimeout
 		}
 	case raft.VoteRequest:
-		if !b.Transfer && a.Now() < l.leaseEnd && st.Leader != "" {
+		if !b.Transfer && m.Term > st.Term && a.Now() < l.leaseEnd && st.Leader != "" {
 			l.requestDuringLease = voteRequest{m.From, m.Term, b.Pre}
 		}
 	}
@@ -126,22 +126,46 @@ func (c *leaseChecker) After(a Agent, st *server.Status) {
 	}
 }
 
-var ruleBarrier = NewRule("a read sees all previously applied entries", "thesis 6.4",
-	"A server serves a non-stale read only from a state that includes every entry that any server had applied when the read started.")
+var (
+	ruleBarrier = NewRule("a read sees all previously applied entries", "thesis 6.4",
+		"A server serves a non-stale read only from a state that includes every entry that any server had applied when the read started.")
+	ruleReadConfirmed = NewRule("a majority confirms each consistent read", "thesis 6.4",
+		"A leader serves a consistent read only after a majority has acknowledged, in its term, a heartbeat that was sent after the read started.")
+)
 
 // barrierChecker checks the read barrier of every read, whether or not its key has changed.
 type barrierChecker struct {
 	World
-	log *logChecker
+	log    *logChecker
+	leases *leaseChecker
 }
 
 // startRead records the index that a read must see and returns a function that checks
 // it.
 func (c *barrierChecker) startRead(a Agent, mode state.ReadMode) func(error) {
 	minIndex := uint64(len(*c.log.clusters.of(c.log.disks.clusterOf(a))))
+	before, start := a.Server().Status(), a.Now()
 	return func(err error) {
 		if err == nil && mode != state.Stale && a.Server().View().Index < minIndex {
 			c.Fail(ruleBarrier, hostNames(a.Host()), "%s reads at index %d, but a server had applied %d when the read started", a.Host().Name(), raft.Index(a.Server().View().Index), raft.Index(minIndex))
 		}
+		if err == nil && mode == state.Consistent && before.Leading {
+			c.checkConfirmed(a, before, start)
+		}
+	}
+}
+
+// checkConfirmed checks that a majority has acknowledged a heartbeat that the leader
+// sent after a consistent read started. before is the leader's status at that time.
+func (c *barrierChecker) checkConfirmed(a Agent, before *server.Status, start time.Duration) {
+	st := a.Server().Status()
+	if st.Term != before.Term || st.ConfigIndex != before.ConfigIndex {
+		return // another leader or another set of voters may have confirmed the read
+	}
+	acked := c.leases.stateFor(a, st.Term).acked
+	if !hasQuorum(a, st.Config, func(id raft.NodeID) bool { return acked[id] >= start }) {
+		c.Fail(ruleReadConfirmed, hostNames(a.Host()),
+			"%s serves a consistent read in term %d, but no majority has acknowledged a heartbeat sent since it started",
+			a.Host().Name(), st.Term)
 	}
 }

@@ -97,13 +97,6 @@ func (c *messageChecker) matchesLog(st *server.Status, disk *expectedDisk, m *ra
 		return !current || inLog && b.Commit <= st.Commit
 	case raft.Heartbeat:
 		return !current || b.Commit <= st.Commit
-	case raft.AppendAccept:
-		leader := c.disks.forHost(hostByID(c, m.To))
-		if !current || leader == nil || leader.written.Hard.Term != m.Term {
-			return true
-		}
-		e, known := leader.written.entry(b.Match)
-		return !known || disk.durable.contains(e)
 	}
 	return true
 }

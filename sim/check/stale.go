@@ -1,6 +1,7 @@
 package check
 
 import (
+	"slices"
 	"time"
 
 	"praetor/internal/server"
@@ -114,4 +115,69 @@ func (c *staleReadChecker) sinceLeaderContact(a Agent, f *followerState) time.Du
 		return 0
 	}
 	return c.Now() - f.lastMessageAt[h.Num()]
+}
+
+// ageChecker checks every change in the staleness that a server reports, whether or not
+// a client reads. A server without a lease may call itself up to date only as of the
+// arrival of a leader's commit index that it has applied, along with an entry of that
+// leader's term.
+type ageChecker struct {
+	World
+	agents perAgent[ageState]
+}
+
+// ageState holds a server's last report, and the messages that can justify the next.
+type ageState struct {
+	known     bool
+	currentAt time.Duration  // when it was last up to date, on its own clock
+	notices   []commitNotice // oldest first
+}
+
+// commitNotice is the arrival of a leader's commit index.
+type commitNotice struct {
+	at     time.Duration
+	term   raft.Term
+	commit raft.Index
+}
+
+// Received records a commit index.
+func (c *ageChecker) Received(a Agent, _ Host, body server.PeerBody) {
+	if body.Raft == nil {
+		return
+	}
+	var commit raft.Index
+	switch b := body.Raft.Body.(type) {
+	case raft.AppendRequest:
+		commit = b.Commit
+	case raft.Heartbeat:
+		commit = b.Commit
+	}
+	if commit > 0 {
+		s := c.agents.of(a)
+		s.notices = append(s.notices, commitNotice{a.Now(), body.Raft.Term, commit})
+	}
+}
+
+// After checks that a message justifies a decrease in staleness. It accepts the first
+// known value, which may come from the disk or from a read.
+func (c *ageChecker) After(a Agent, _ *server.Status) {
+	inspected, ok := a.Server().(inspectedServer)
+	if !ok {
+		return
+	}
+	s, now := c.agents.of(a), a.Now()
+	age := inspected.LastContact(now)
+	advanced := s.known && age != server.UnknownAge && now-age > s.currentAt
+	s.known, s.currentAt = age != server.UnknownAge, now-age
+	if !advanced || a.Server().Current(now) {
+		return
+	}
+	s.notices = slices.DeleteFunc(s.notices, func(n commitNotice) bool { return n.at < s.currentAt })
+	v := a.Server().View()
+	applied := func(n commitNotice) bool { return uint64(n.commit) <= v.Index && uint64(n.term) <= v.Term }
+	if !slices.ContainsFunc(s.notices, applied) {
+		c.Fail(ruleAge, hostNames(a.Host()),
+			"%s reports a staleness of %v, but its state at index %d of term %d is older than that",
+			a.Host().Name(), age, raft.Index(v.Index), raft.Term(v.Term))
+	}
 }

@@ -106,6 +106,14 @@ type Server interface {
 	Check() error                   // verifies Raft's internal invariants
 }
 
+// inspectedServer is a Server that also reports its Raft state and its staleness.
+type inspectedServer interface {
+	Raft() server.RaftReader
+	LastContact(now time.Duration) time.Duration
+}
+
+var _ inspectedServer = (*server.Server)(nil)
+
 // Instance is the actual state of a service instance, which may differ from what its
 // agent and the catalog report.
 type Instance struct {
