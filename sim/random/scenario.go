@@ -54,6 +54,8 @@ func Scenario(focus Focus, seed uint64) *scenario.Scenario {
 		r.churnRun()
 	case r.focus == Raft && kernel.Stream(seed, "overtaken").IntN(16) == 0:
 		r.racingSnapshots()
+	case r.focus == Raft && kernel.Stream(seed, "leftovers").IntN(3) == 1:
+		r.leftoverRun(seed)
 	default:
 		r.standardRun(seed)
 	}
@@ -280,6 +282,11 @@ func (r *randomScenario) addFaults(seed uint64) {
 		r.addSequences()
 	}
 	r.addServerFault(kernel.Stream(seed, "damage "+r.focus.String()))
+	r.addTimedLines()
+}
+
+// addTimedLines adds the steps that were passed to r.at, in time order.
+func (r *randomScenario) addTimedLines() {
 	slices.SortStableFunc(r.timedLines, func(a, b timedLine) int { return cmp.Compare(a.at, b.at) })
 	for _, l := range r.timedLines {
 		r.line("at %v %s", l.at, l.text)

@@ -22,7 +22,7 @@ func TestEverySequenceAndKindIsGenerated(t *testing.T) {
 		"partition ring", "clog", "pause leader", "cpu", "bounce", "burst=", "reorder=", "tail=", "flip=", "garble=", "reset=", "bandwidth=",
 		"users ", "restores=1", "flood", "tamper ", "reload ", "prune=1", "reap=", "expect voters", "at 20m", "datacenters 3", "tokens ",
 	}}
-	want[Raft] = []string{"any votes"}
+	want[Raft] = []string{"any votes", "replay all all", "put tail", "any campaigns #2"}
 	want[SWIM] = []string{"restart all\nquiet 30s"}
 	want[KV] = []string{"pre-vote? by"}
 	want[Catalog] = []string{"agents "}

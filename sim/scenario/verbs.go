@@ -75,6 +75,7 @@ var verbTable = []verb{
 	{"clog HOSTS [->] HOSTS [for D]", "queues all packets and delivers them later", modeTraced},
 	{"flap HOSTS [every=D] [for D]", "alternately isolates and heals each host", modeTraced},
 	{"heal [HOSTS] [->] [HOSTS]", "heals all links and cancels faults that wait for a leader; with hosts: only their links", modeTraced},
+	{"replay HOSTS [->] HOSTS [rate=P%]", "along with that share of Raft's messages, 25% by default, delivers a copy of one from the last 8s; recover ends it", modeTraced},
 	{"lose " + packetArgs, "drops the Nth packet of this kind from now on; TCP retransmits it", modeSilent},
 	{"double " + packetArgs, "delivers that packet twice; only for gossip", modeSilent},
 	{"delay " + packetArgs + " by D", "delivers that packet late", modeSilent},

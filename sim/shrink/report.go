@@ -17,7 +17,7 @@ import (
 // does, so a new fault needs no entry here.
 func isFault(verb string) bool {
 	switch verb {
-	case "binary", "clock", "cpu", "disk", "doom", "flap", "link", "network", "partition", "rekey", "topology":
+	case "binary", "clock", "cpu", "disk", "doom", "flap", "link", "network", "partition", "rekey", "replay", "topology":
 		return true
 	case "restart", "join", "force-leave": // counted by fault.Ledger, but they repair a cluster
 		return false

@@ -161,6 +161,7 @@ func (c *conn) transmit(m server.PeerMessage) {
 	}
 	c.inFlight.push(f)
 	c.scheduleDelivery(f.at)
+	c.replayEarlier(m.Body, f)
 	if c.outbound().roll(fault.Reset) {
 		c.world().ledger.Effect(fault.Reset)
 		c.deliverStragglers()

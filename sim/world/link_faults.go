@@ -22,15 +22,18 @@ var linkActions = map[string]func(*runner, scenario.Step) error{
 	"partition": (*runner).partition,
 	"clog":      (*runner).clog,
 	"flap":      (*runner).flap,
+	"replay":    (*runner).replay,
 	"heal":      (*runner).heal,
 }
 
 // linkFaults is the set of faults on one link. The zero value is a healthy link.
-// The "recover" step clears all fields, and "heal" clears all but firewall and clog.
+// The "recover" step clears all fields, and "heal" clears all but firewall, clog and
+// replayer.
 type linkFaults struct {
 	cut      *injection // the step that cut the link, or nil
 	firewall firewall
 	clog     clog
+	replayer *replayer // nil unless the link replays messages
 }
 
 // setFaults replaces the link's faults. It first records which hosts were impaired,
@@ -50,8 +53,10 @@ func (l *link) setFaults(f linkFaults) {
 }
 
 // heal clears the faults that the "heal" step ends. A firewall stays until a step opens
-// it, and a clog expires on its own.
-func (l *link) heal() { l.setFaults(linkFaults{firewall: l.firewall, clog: l.clog}) }
+// it, a clog expires on its own, and replays continue until the link recovers.
+func (l *link) heal() {
+	l.setFaults(linkFaults{firewall: l.firewall, clog: l.clog, replayer: l.replayer})
+}
 
 // clearFaults removes all faults from the link and restores its default profile.
 func (l *link) clearFaults() {
@@ -59,7 +64,7 @@ func (l *link) clearFaults() {
 	if l.leavesDatacenter() {
 		healthy = wanProfile
 	}
-	l.clog, l.firewall = clog{}, firewall{}
+	l.clog, l.firewall, l.replayer = clog{}, firewall{}, nil
 	l.override = &healthy
 	l.heal()
 }
