@@ -87,8 +87,6 @@
 //   - A joining member keeps an incarnation that the pool considers dead. When the join
 //     response reports the member as dead, the member refutes it like any other report
 //     of its death.
-//   - A snapshot is older than the commit index. No such snapshot can arrive on an
-//     ordered connection.
 //   - A leader renews sessions without a lease. It steps down after an election
 //     timeout without a majority, and its successor waits one and a half TTLs from
 //     then. The tests in package server cover this case.
