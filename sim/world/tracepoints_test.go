@@ -21,8 +21,8 @@ var rareTracepoints = []string{
 	"wal: drops a superseded snapshot",
 }
 
-// Together, the scenarios, a few random runs for each random.Focus, and one seed chosen
-// for a rare case must reach every tracepoint in the protocol code. A missed tracepoint
+// Together, the scenarios, a few random runs for each random.Focus, and two seeds chosen
+// for rare cases must reach every tracepoint in the protocol code. A missed tracepoint
 // needs a new scenario; an unreachable one marks dead code.
 func TestEveryTracepointIsReached(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it runs every scenario and many random ones")
@@ -48,6 +48,7 @@ func TestEveryTracepointIsReached(t *testing.T) {
 			run(random.Scenario(random.Focus(f), seed), seed)
 		}
 	}
+	run(random.Scenario(random.Raft, 16), 16)
 	run(random.Scenario(random.Raft, 103), 103)
 	for _, name := range tracepoint.Missed() {
 		if !slices.Contains(rareTracepoints, name) {
