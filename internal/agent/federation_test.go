@@ -2,12 +2,10 @@ package agent
 
 import (
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
 
-	"praetor/internal/agent/config"
 	"praetor/internal/dev/loopback"
 	"praetor/internal/dev/testdepth"
 	"praetor/swim"
@@ -29,12 +27,8 @@ func (w *wanFixture) start(n int, flags ...string) agentAPI {
 		w.dirs[n] = w.t.TempDir()
 	}
 	ip := w.addrPrefix + fmt.Sprint(n)
-	args := append([]string{"-server", "-node=s" + fmt.Sprint(n), "-bind=" + ip, "-client=" + ip, "-data-dir=" + w.dirs[n]}, flags...)
-	cfg, _, err := config.Load(args, config.OS())
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	a, err := Start(Options{Config: cfg, Version: "test", Log: slog.New(slog.DiscardHandler)})
+	args := append([]string{"-server", "-node=s" + fmt.Sprint(n), "-data-dir=" + w.dirs[n]}, flags...)
+	a, err := startAgent(w.t, ip, args)
 	if err != nil {
 		w.t.Fatal(err)
 	}

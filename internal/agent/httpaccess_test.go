@@ -3,7 +3,6 @@ package agent
 import (
 	"bytes"
 	"context"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -137,12 +136,9 @@ func TestOwnRequestsIgnoreBlockedEndpoints(t *testing.T) {
 		t.Fatal(err)
 	}
 	ip := prefix + "1"
-	cfg, _, err := config.Load([]string{"-dev", "-bind=" + ip, "-client=" + ip}, config.OS())
-	if err != nil {
-		t.Fatal(err)
-	}
-	cfg.HTTP.BlockedEndpoints = []string{"/v1/agent/metrics"}
-	a, err := Start(Options{Config: cfg, Log: slog.New(slog.DiscardHandler)})
+	a, err := startAgent(t, ip, []string{"-dev"}, func(c *config.Config) {
+		c.HTTP.BlockedEndpoints = []string{"/v1/agent/metrics"}
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -86,15 +86,15 @@ func newSecureServer(t *testing.T) *secureServer {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	s.ca, err = pki.NewCA(pki.Request{Name: "ca", Lifetime: time.Hour})
 	s.must(err)
-	cfg, _, err := config.Load([]string{"-server", "-bootstrap", "-node=private-node", "-bind=" + s.ip, "-client=" + s.ip, "-data-dir=" + dir, "-secure", "-encrypt=" + gossipKey,
+	s.agent, err = startAgent(t, s.ip, []string{
+		"-server", "-bootstrap", "-node=private-node", "-data-dir=" + dir, "-secure", "-encrypt=" + gossipKey,
 		"-hcl", s.tlsConfig("server.dc1.consul"), "-hcl", fmt.Sprintf(`
 			tls { internal_rpc { verify_incoming = true, verify_server_hostname = true } }
 			auto_encrypt { allow_tls = true }
 			ports { https = 8501 }
 			addresses { http = "%s unix://%s/http" }
-			acl { tokens { initial_management = %q } }`, s.ip, dir, rootToken)}, config.OS())
-	s.must(err)
-	s.agent, err = Start(Options{Config: cfg, Version: "test", Log: slog.New(slog.DiscardHandler)})
+			acl { tokens { initial_management = %q } }`, s.ip, dir, rootToken),
+	})
 	s.must(err)
 	t.Cleanup(s.agent.Stop)
 	for path, body := range map[string]string{"/v1/kv/private-key": "x", "/v1/acl/token": `{"SecretID": "` + unprivilegedToken + `"}`} {

@@ -29,15 +29,11 @@ var testAddrPrefix = sync.OnceValues(func() (string, error) {
 	return prefix, err
 })
 
-// startServer starts a server in this process.
-func startServer(t *testing.T, dir string, options ...func(*config.Config)) (*Agent, error) {
+// startAgent starts an agent in this process, with real sockets on ip. Tests of whole
+// clusters under faults belong in package faulttest.
+func startAgent(t *testing.T, ip string, flags []string, options ...func(*config.Config)) (*Agent, error) {
 	t.Helper()
-	prefix, err := testAddrPrefix()
-	if err != nil {
-		t.Fatal(err)
-	}
-	ip := prefix + "1"
-	cfg, _, err := config.Load([]string{"-server", "-bootstrap", "-node=again", "-bind=" + ip, "-client=" + ip, "-data-dir=" + dir}, config.OS())
+	cfg, _, err := config.Load(append([]string{"-bind=" + ip, "-client=" + ip}, flags...), config.OS())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,6 +41,17 @@ func startServer(t *testing.T, dir string, options ...func(*config.Config)) (*Ag
 		f(cfg)
 	}
 	return Start(Options{Config: cfg, Version: "test", Log: slog.New(slog.DiscardHandler)})
+}
+
+// startServer starts a server that bootstraps a cluster by itself.
+func startServer(t *testing.T, dir string, options ...func(*config.Config)) (*Agent, error) {
+	t.Helper()
+	prefix, err := testAddrPrefix()
+	if err != nil {
+		t.Fatal(err)
+	}
+	ip := prefix + "1"
+	return startAgent(t, ip, []string{"-server", "-bootstrap", "-node=again", "-data-dir=" + dir}, options...)
 }
 
 // Stop must release everything that Start acquired, so that the same process can start
