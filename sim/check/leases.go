@@ -35,6 +35,7 @@ type leaseState struct {
 	term               raft.Term
 	acked              map[raft.NodeID]time.Duration // leader: send time of each peer's latest acked heartbeat
 	transferred        bool
+	superseded         bool          // follower: a later leader has been heard from, so heartbeats grant no lease
 	leaseEnd           time.Duration // follower: end of the leader's lease
 	requestDuringLease voteRequest   // follower: vote request that just arrived during the lease
 }
@@ -69,8 +70,11 @@ func (c *leaseChecker) Received(a Agent, _ Host, body server.PeerBody) {
 		if m.Term == st.Term {
 			l.acked[m.From] = max(l.acked[m.From], b.SentAt)
 		}
+	case raft.AppendRequest, raft.SnapshotPart:
+		l.superseded = l.superseded || m.Term > st.Term
 	case raft.Heartbeat:
-		if m.Term == st.Term && m.From == st.Leader {
+		l.superseded = l.superseded || m.Term > st.Term
+		if m.Term == st.Term && m.From == st.Leader && !l.superseded {
 			l.leaseEnd = a.Now() + minElectionTimeout
 		}
 	case raft.VoteRequest:

@@ -24,6 +24,7 @@ type messageChecker struct {
 	commitAtStart perAgent[map[raft.ClusterID]raft.Index] // each cluster's commit index when the server started
 	hardStates    perAgent[raft.HardState]                // last written by each server
 	lastChecked   perAgent[[2]uint64]                     // term and configuration index at the last check
+	heldPreVote   perAgent[raft.Term]                     // term of the last pre-vote that may have waited for the disk
 }
 
 // Started records how much of the log a server that lost its disk must recover before
@@ -36,8 +37,12 @@ func (c *messageChecker) Started(a Agent, _ raft.Stored, _ *state.View) {
 	*c.commitAtStart.of(a) = commitIndexes
 }
 
-// After runs Raft's self-check whenever the term or the configuration has changed.
+// After runs Raft's self-check whenever the term or the configuration has changed. It
+// also records pre-votes that may be sent late, after the log has changed.
 func (c *messageChecker) After(a Agent, st *server.Status) {
+	if st.Role == raft.PreCandidate && len(c.disks.forAgent(a).pending) > 0 {
+		*c.heldPreVote.of(a) = st.Term + 1
+	}
 	if current, lastChecked := [2]uint64{uint64(st.Term), uint64(st.ConfigIndex)}, c.lastChecked.of(a); current != *lastChecked {
 		*lastChecked = current
 		c.Sampled(a)
@@ -74,6 +79,9 @@ func (c *messageChecker) Writes(a Agent, w raft.Write) {
 // for the disk while the server's term or role changed.
 func (c *messageChecker) Sends(a Agent, m server.PeerMessage) {
 	if m.Body.Raft == nil {
+		return
+	}
+	if b, ok := m.Body.Raft.Body.(raft.VoteRequest); ok && b.Pre && m.Body.Raft.Term == *c.heldPreVote.of(a) {
 		return
 	}
 	st, disk := a.Server().Status(), c.disks.forAgent(a)
