@@ -5,6 +5,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -95,8 +96,8 @@ func (m *merger) add(number int, b Bug) (bool, error) {
 		if err != nil || plantedSrc.skeleton != s.skeleton {
 			return false, nil
 		}
-		for name, f := range s.funcs {
-			plantedFunc := plantedSrc.funcs[name]
+		for _, name := range slices.Sorted(maps.Keys(s.funcs)) { // a fixed order lets builds use the cache
+			f, plantedFunc := s.funcs[name], plantedSrc.funcs[name]
 			if s.text[f.start:f.end] == plantedSrc.text[plantedFunc.start:plantedFunc.end] {
 				continue
 			}
