@@ -183,6 +183,28 @@ func TestMostBugsCanBeMerged(t *testing.T) {
 	}
 }
 
+// Several steps of CI build the merged simulator, and they share the build cache only
+// if its source is the same each time.
+func TestMergeIsDeterministic(t *testing.T) {
+	var source string
+	b := Bug{Name: "b"}
+	for _, name := range strings.Fields("a b c d e f g h i j k l") {
+		old := "func " + name + "() { println(1) }\n"
+		source += old
+		b.Edits = append(b.Edits, Edit{"p/f.go", old, strings.Replace(old, "1", "2", 1)})
+	}
+	merged := func() string {
+		files, _, err := merge([]Bug{b}, func(string) ([]byte, error) { return []byte("package p\n" + source), nil })
+		if err != nil || files["p/f.go"] == "" {
+			t.Fatalf("merge() = %v, %v", files, err)
+		}
+		return files["p/f.go"]
+	}
+	if first, second := merged(), merged(); first != second {
+		t.Errorf("two merges differ:\n%s\n%s", first, second)
+	}
+}
+
 func TestParseRejectsMalformedBug(t *testing.T) {
 	const head = "what: a\nrule: b\nsection: c\nchecker: d\nscope: raft\n"
 	for text, want := range map[string]string{
@@ -269,29 +291,6 @@ func TestEveryBugNamesExistingInvariant(t *testing.T) {
 	}
 }
 
-// To regenerate the page, run "go run ./cmd/sim bugs -md sim/bugs/kill-matrix.md".
-func TestKillMatrixListsAllBugs(t *testing.T) {
-	page, err := readModule("sim/bugs/kill-matrix.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var rows, names []string
-	for line := range strings.Lines(string(page)) {
-		if rest, ok := strings.CutPrefix(line, "| ["); ok {
-			name, _, _ := strings.Cut(rest, "]")
-			rows = append(rows, name)
-		}
-	}
-	for _, b := range mustAll(t) {
-		names = append(names, b.Name)
-	}
-	slices.Sort(rows)
-	slices.Sort(names)
-	if !slices.Equal(rows, names) {
-		t.Errorf("the page has the bugs %v, sim/bugs has %v", rows, names)
-	}
-}
-
 // A story that fails without its bug demonstrates nothing.
 func TestStoriesPassWithoutBugs(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs a scenario for each bug")
@@ -314,24 +313,6 @@ func TestParseStory(t *testing.T) {
 	b, err := Parse("x", "what: a\nrule: b\nsection: c\nchecker: d\nscope: raft\nstory:\n\tservers 1\n\twait 1s\n\nedit f.go\n-a\n")
 	if err != nil || b.Story != "servers 1\nwait 1s\n" || len(b.Edits) != 1 {
 		t.Errorf("Parse() = %+v, %v; want a two-line story and one edit", b, err)
-	}
-}
-
-// An invariant that is never the first to catch a bug is untested and may be redundant.
-// The kill matrix page records a real run.
-func TestEveryInvariantCatchesSomeBugFirst(t *testing.T) {
-	page, err := readModule("sim/bugs/kill-matrix.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, table, ok := strings.Cut(string(page), "\n| invariant | bugs |\n")
-	if !ok {
-		t.Fatal("the page has no table of invariants")
-	}
-	for _, r := range sim.Rules() {
-		if !strings.Contains(table, "\n| "+r.Name+" | ") {
-			t.Errorf("invariant %q is not the first to catch any bug", r.Name)
-		}
 	}
 }
 

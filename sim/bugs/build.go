@@ -10,14 +10,15 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
 // A builder builds and runs simulators, with or without bugs.
 type builder struct {
-	root    string        // module root
-	dir     string        // temporary directory for build output
-	cpuTime time.Duration // total CPU time of the programs run
+	root    string       // module root
+	dir     string       // temporary directory for build output
+	cpuTime atomic.Int64 // total CPU time of the programs run, in nanoseconds
 
 	agentTests bool // build and run the fault tests of whole agents instead of the simulator
 }
@@ -117,7 +118,7 @@ func (b *builder) run(ctx context.Context, p program, args ...string) ([]byte, e
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if st := cmd.ProcessState; st != nil {
-		b.cpuTime += st.UserTime() + st.SystemTime()
+		b.cpuTime.Add(int64(st.UserTime() + st.SystemTime()))
 	}
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && exit.ExitCode() == 1 && stderr.Len() == 0 {

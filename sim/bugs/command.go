@@ -3,6 +3,7 @@ package bugs
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -41,6 +42,8 @@ func (c Command) Run(ctx context.Context, args []string) error {
 	seconds := fs.Float64("seconds", 60, "with -shrink, the time limit per bug in seconds")
 	md := fs.String("md", "", "write the matrix to this file, as Markdown")
 	output := fs.String("o", "", "only build a simulator that contains the bugs, to this file; "+Switch+" selects the bug to enable")
+	replay := fs.Bool("replay", false, "repeat the recorded runs, and search only for the bugs that they no longer catch")
+	save := fs.Bool("record", false, "record the run that catches each bug, and update the kill matrix")
 	if err := command.ParseOptions(fs, args); err != nil {
 		return err
 	}
@@ -51,14 +54,25 @@ func (c Command) Run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if all = selectBugs(all, *only); len(all) == 0 {
+	selected := selectBugs(all, *only)
+	if len(selected) == 0 {
 		return fmt.Errorf("bugs: no bug or scope matches %q", *only)
 	}
 	if *shrink {
-		return c.shrink(ctx, all, *seeds, time.Duration(*seconds*float64(time.Second)), *asJSON)
+		return c.shrink(ctx, selected, *seeds, time.Duration(*seconds*float64(time.Second)), *asJSON)
 	}
 	m := Matrix{Limit: *seeds}
-	if err := c.fillMatrix(ctx, all, &m, bugTester{skipScenarios: !*scenarios, stopAtFirst: *strict}, *asJSON); err != nil {
+	var r *recordRun
+	if *replay || *save {
+		r = &recordRun{
+			Command: c, replayer: replayer{limit: *seeds, replay: *replay, keepScore: *save},
+			dir: *dir, all: all, selected: selected, skipScenarios: !*scenarios, save: *save, quiet: *asJSON,
+		}
+		m, err = r.run(ctx)
+	} else {
+		err = c.fillMatrix(ctx, selected, &m, bugTester{skipScenarios: !*scenarios, stopAtFirst: *strict}, *asJSON)
+	}
+	if err != nil {
 		return err
 	}
 	if *md != "" {
@@ -66,7 +80,14 @@ func (c Command) Run(ctx context.Context, args []string) error {
 			return fmt.Errorf("bugs: write the matrix: %w", err)
 		}
 	}
-	return c.printResult(m, *asJSON, *strict)
+	err = c.printResult(m, *asJSON, *strict)
+	if r != nil {
+		r.reportOutdated()
+		if *strict {
+			err = errors.Join(err, r.checkInvariants())
+		}
+	}
+	return err
 }
 
 // printResult prints the matrix as JSON, or the summary that follows its text rows. If

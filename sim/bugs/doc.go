@@ -45,8 +45,7 @@
 // invariant detects a bug first. A bug that is meant for an end-to-end invariant
 // therefore comes with its own scenario, called its story. In the story, that invariant
 // must be the first to fail; otherwise planting the bug is an error. As a result, every
-// invariant is the first to detect some bug, which
-// TestEveryInvariantCatchesSomeBugFirst verifies.
+// invariant is the first to detect some bug.
 //
 // The bugs are also the benchmark for the shrinker. The command
 //
@@ -61,8 +60,19 @@
 // code, or if the edit does not compile. When you change the code, update the bugs
 // that touch it.
 //
-// CI runs every bug for 300 seeds with -strict, which stops at a bug's first
-// detection and fails if the bug goes undetected. Bugs marked as rare are exempt.
+// # The record
+//
+// The file record.tsv lists the runs that catch each bug, and the kill matrix is
+// generated from it. CI repeats only those runs:
+//
+//	go run ./cmd/sim bugs -replay -strict    # check
+//	go run ./cmd/sim bugs -replay -record    # refresh what has changed
+//	go run ./cmd/sim bugs -record            # search for every bug from seed 1
+//
+// A change to a core shifts the schedules, so some recorded runs stop catching their
+// bugs. That is not a failure: the replay searches for those bugs alone, and prints the
+// command that refreshes the record. With -strict, it fails if nothing catches a bug that
+// is not marked as rare, or if an invariant is not the first to catch any bug.
 //
 // # Bugs that are not included
 //

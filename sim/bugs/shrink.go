@@ -70,7 +70,7 @@ func (t *bugTester) shrink(ctx context.Context, b Bug, limit uint64, timeout tim
 	if only := searchFocus(b.Scope); only != "" {
 		args = append(args, "-only", only)
 	}
-	before := t.cpuTime
+	before := t.cpuTime.Load()
 	out, err := t.run(ctx, program, args...)
 	if errors.Is(err, errPanic) {
 		return nil, nil
@@ -78,7 +78,7 @@ func (t *bugTester) shrink(ctx context.Context, b Bug, limit uint64, timeout tim
 	if err != nil {
 		return nil, err
 	}
-	s := &Shrunk{Bug: b.Name, CPUS: (t.cpuTime - before).Seconds()}
+	s := &Shrunk{Bug: b.Name, CPUS: time.Duration(t.cpuTime.Load() - before).Seconds()}
 	if err := json.Unmarshal(out, s); err != nil {
 		return nil, fmt.Errorf("bugs: parse the shrink result: %w", err)
 	}

@@ -62,6 +62,8 @@ const usage = `sim runs whole clusters in one thread, on a virtual clock.
       -dir DIR  use the bugs in this directory, such as your own
       -scenarios=false  do not check which scenarios catch each bug
       -strict   stop at each bug's first detection; fail if one goes undetected
+      -replay   repeat the recorded runs; search only where they no longer work
+      -record   record the run that catches each bug, and update the kill matrix
       -shrink   instead, shrink each bug's first failing run and report its size
       -seconds S  wall-clock time limit per bug for -shrink (default 60)
       -md FILE  also write the kill matrix as Markdown
