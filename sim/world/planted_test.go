@@ -76,6 +76,10 @@ wait 3s
 `, grantAllVotes)
 }
 
+func TestDetectsEntryModifiedInTransit(t *testing.T) {
+	mustViolate(t, "state machine safety", busyCluster, corruptEntry)
+}
+
 func corruptEntry(to string, _ time.Duration, b *server.PeerBody) {
 	if b.Raft == nil || to != "n3" {
 		return
@@ -104,10 +108,18 @@ func TestDetectsAcknowledgedWriteMissingFromLog(t *testing.T) {
 	r.wantFailure(t, "acknowledged writes are never lost")
 }
 
+func TestDetectsFalseRejection(t *testing.T) {
+	mustViolate(t, "a rejected write has no effect", busyCluster, fakeRejection)
+}
+
 func fakeRejection(_ string, _ time.Duration, b *server.PeerBody) {
 	if b.Reply != nil && b.Reply.Code == 0 {
 		b.Reply.Code = 2 // busy
 	}
+}
+
+func TestDetectsWrongAcknowledgedIndex(t *testing.T) {
+	mustViolate(t, "acknowledged writes are committed", busyCluster, corruptReplyIndex)
 }
 
 func corruptReplyIndex(_ string, _ time.Duration, b *server.PeerBody) {
