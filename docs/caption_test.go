@@ -15,7 +15,7 @@ var captionLine = regexp.MustCompile("^\\*(\\[`[^`]+`\\]\\([^)]+\\)(: `[^`]+`)?|
 // viewers hide the info string. Console blocks show their commands and need no caption.
 //
 //	*[`raft/log.go`](../raft/log.go): `(*log).append`*
-//	*[`sim/scenarios/first-light.txt`](../sim/scenarios/first-light.txt)*
+//	*[`sim/scenarios/first-run.txt`](../sim/scenarios/first-run.txt)*
 //	*Save as `web.json`*
 func (c *checker) caption(p *page, b *block) string {
 	if name := b.option("file"); name != "" {

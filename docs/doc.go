@@ -24,7 +24,7 @@
 //     method, type, or group of constants or variables (identified by any of its names).
 //     FIRST..LAST is a range of definitions.
 //     "+doc" includes the comment, and a line "// ..." marks omitted lines.
-//   - "text sim/scenarios/first-light.txt" is all or part of any other file. A line
+//   - "text sim/scenarios/first-run.txt" is all or part of any other file. A line
 //     "..." marks omitted lines.
 //   - "console" holds commands that the test runs, and their output, with "..." as
 //     above. In "console fails", a simulator run violates an invariant. "console show"
@@ -44,7 +44,7 @@
 // it. The test redraws each figure and compares it byte for byte, and an unused figure
 // is an error.
 //
-//	<!-- go run ./cmd/sim run first-light -seed 1 -svg docs/figures/NAME.svg -->
+//	<!-- go run ./cmd/sim run first-run -seed 1 -svg docs/figures/NAME.svg -->
 //	![what it shows](figures/NAME.svg)
 //
 // Choose a short interval with -from and -to; -details adds gossip, locks and lookups.

@@ -14,10 +14,10 @@ import (
 const (
 	figureOnPage = `# A page with a figure
 
-<!-- go run ./cmd/sim run first-light -seed 2 -to 100ms -svg docs/figures/first-light.svg -->
-![A write](figures/first-light.svg)
+<!-- go run ./cmd/sim run first-run -seed 2 -to 100ms -svg docs/figures/first-run.svg -->
+![A write](figures/first-run.svg)
 `
-	figureFile = "figures/first-light.svg"
+	figureFile = "figures/first-run.svg"
 )
 
 // TestStaleFigureIsDetectedAndRegenerated checks a figure that is first missing, then
@@ -58,7 +58,7 @@ func TestStaleFigureIsDetectedAndRegenerated(t *testing.T) {
 	for want, text := range map[string]string{
 		"p.md:4: figure " + figureFile + " is stale": strings.Replace(figureOnPage, "-to 100ms", "-to 5ms", 1),
 		"pixels wide":                         strings.Replace(figureOnPage, "-to 100ms", "-to 2s", 1),
-		"no scenario":                         strings.Replace(figureOnPage, "run first-light", "run no-such-scenario", 1),
+		"no scenario":                         strings.Replace(figureOnPage, "run first-run", "run no-such-scenario", 1),
 		`unknown planted bug "no-such-thing"`: strings.Replace(figureOnPage, "go run ./cmd/sim", "PRAETOR_PLANTED=no-such-thing ./planted", 1),
 	} {
 		if got := check(text, false); !strings.Contains(got, want) {
@@ -77,11 +77,11 @@ func TestStaleFigureIsDetectedAndRegenerated(t *testing.T) {
 // and in the expected format. Otherwise the figure would go unchecked.
 func TestFigureRequiresCommand(t *testing.T) {
 	for _, test := range []struct{ old, new, want string }{
-		{"first-light.svg -->", "other.svg -->", "p.md:4: figure figures/first-light.svg must be preceded by"},
-		{"-->\n!", "-->\n\n!", "p.md:4: figure figures/first-light.svg must directly follow the command"},
-		{"![A write](", "", "p.md:4: figure figures/first-light.svg must directly follow the command"},
+		{"first-run.svg -->", "other.svg -->", "p.md:4: figure figures/first-run.svg must be preceded by"},
+		{"-->\n!", "-->\n\n!", "p.md:4: figure figures/first-run.svg must directly follow the command"},
+		{"![A write](", "", "p.md:4: figure figures/first-run.svg must directly follow the command"},
 		{"\n![A write]", "\n\n![A](figures/a.svg) ![A write]", "p.md:5: a figure must be on its own line"},
-		{"<!-- go run ./cmd/sim run", "<!-- sim", "p.md:4: figure figures/first-light.svg must be preceded by"},
+		{"<!-- go run ./cmd/sim run", "<!-- sim", "p.md:4: figure figures/first-run.svg must be preceded by"},
 	} {
 		p, err := parsePage("p.md", strings.Replace(figureOnPage, test.old, test.new, 1))
 		if err != nil {

@@ -22,8 +22,8 @@ var (
 
 // A figure is an image on a page together with the command that generates it:
 //
-//	<!-- go run ./cmd/sim run first-light -seed 1 -svg docs/figures/first-light.svg -->
-//	![What the picture shows.](figures/first-light.svg)
+//	<!-- go run ./cmd/sim run first-run -seed 1 -svg docs/figures/first-run.svg -->
+//	![What the picture shows.](figures/first-run.svg)
 type figure struct {
 	pos        string   // "file:line" of the image
 	name       string   // image path, relative to the page

@@ -95,7 +95,7 @@ func TestBrokenPagesAreReported(t *testing.T) {
 		{"agent.md", "./cmd/praetor ", "./cmd/pretor ", "no such package ./cmd/pretor"},
 		{"agent.md", "file=web.json", "file=../web.json", "must not include a directory"},
 		{"sim.md", "...", "something else", "the page differs"},
-		{"sim.md", "first-light", "no-such-scenario", "no scenario"},
+		{"sim.md", "first-run", "no-such-scenario", "no scenario"},
 		{"sim.md", "```console", "```console fails", "want simulation to fail: true"},
 		{"sim.md", "$ sim", "$ PRAETOR_PLANTED=no-such-bug planted", `unknown planted bug "no-such-bug"`},
 	} {

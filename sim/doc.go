@@ -22,11 +22,11 @@
 //
 // The simplest use is
 //
-//	go run ./cmd/sim run first-light -seed 1
+//	go run ./cmd/sim run first-run -seed 1
 //
 // and, from Go,
 //
-//	s, err := sim.Load("first-light")
+//	s, err := sim.Load("first-run")
 //	r, err := s.Play(sim.Options{Seed: 1, Out: os.Stdout})
 //	// r.Failure names the violated invariant, or is nil
 //
@@ -96,7 +96,7 @@
 // can name its target datacenter: "get color via a1.dc1 dc=dc2". Package wan routes the
 // request, just as in the real agent.
 //
-//	go run ./cmd/sim run datacenter-goes-dark -html dark.html
+//	go run ./cmd/sim run datacenter-failover -html dark.html
 //
 // # Faults
 //

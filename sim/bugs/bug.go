@@ -24,6 +24,9 @@ type Bug struct {
 	Edits   []Edit
 }
 
+// names returns the bug's name and, if the bug was renamed, its released name.
+func (b Bug) names() []string { return slices.Compact([]string{b.Name, former.ReleasedFile(b.Name)}) }
+
 // An Edit replaces one range of lines in one file.
 type Edit struct {
 	File     string // slash-separated path, relative to the module root

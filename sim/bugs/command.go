@@ -137,9 +137,10 @@ func (c Command) buildOnly(ctx context.Context, dir, file string) error {
 // An empty list selects all bugs.
 func selectBugs(all []Bug, only string) []Bug {
 	words := strings.Split(only, ",")
+	listed := func(word string) bool { return slices.Contains(words, word) }
 	var chosen []Bug
 	for _, b := range all {
-		if only == "" || slices.Contains(words, b.Name) || slices.Contains(words, b.Scope) {
+		if only == "" || slices.ContainsFunc(append(b.names(), b.Scope), listed) {
 			chosen = append(chosen, b)
 		}
 	}

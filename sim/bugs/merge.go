@@ -52,6 +52,15 @@ func merge(all []Bug, read func(file string) ([]byte, error)) (files map[string]
 	return files, unmerged, nil
 }
 
+// enabledExpr returns the Go expression that is true if Switch selects the bug.
+func (b Bug) enabledExpr() string {
+	var tests []string
+	for _, name := range b.names() {
+		tests = append(tests, fmt.Sprintf("planted == %q", name))
+	}
+	return strings.Join(tests, " || ")
+}
+
 type merger struct {
 	read    func(file string) ([]byte, error)
 	sources map[string]*source
@@ -107,7 +116,7 @@ func (m *merger) add(number int, b Bug) (bool, error) {
 				return false, nil
 			}
 			pending[s] = append(pending[s],
-				change{f.bodyStart, fmt.Sprintf("\n\tif planted == %q {\n\t\t%s\n\t}\n", b.Name, call)},
+				change{f.bodyStart, fmt.Sprintf("\n\tif %s {\n\t\t%s\n\t}\n", b.enabledExpr(), call)},
 				change{len(s.text), "\n" + plantedSrc.text[plantedFunc.start:plantedFunc.nameEnd] + suffix + plantedSrc.text[plantedFunc.nameEnd:plantedFunc.end] + "\n"})
 		}
 	}

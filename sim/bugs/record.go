@@ -55,7 +55,7 @@ type detection struct {
 // empty entry. The file has one line for each detection, with tabs between the fields:
 //
 //	acks-before-durable	seed 1	state is persisted before it is acknowledged
-//	takes-a-part-twice	part-comes-twice	no fatal errors
+//	snapshot-chunk-written-twice	duplicate-chunk	no fatal errors
 //	never-caught	-	-
 type record map[string][]detection
 

@@ -43,18 +43,18 @@ func TestSubcommandHelp(t *testing.T) {
 
 func TestUsageErrors(t *testing.T) {
 	for args, want := range map[string]string{
-		"fly":                              `unknown command "fly"`,
-		"serch":                            `did you mean "search"?`,
-		"run doubt -from 1s":               "add -svg FILE",
-		"run doubt -svg x -from 2s -to 1s": "must be later",
-		"list gosip":                       `did you mean "gossip"?`,
-		"list log kv":                      "one topic at a time",
-		"run":                              "missing scenario name",
-		"run no-such-thing":                `no scenario is named "no-such-thing"`,
-		"run first-light -fast":            "-fast",
-		"run -seed 1":                      "missing scenario name",
-		"run minority doubt":               "one scenario at a time",
-		"search raft -seeds 1":             `unexpected argument "raft"`,
+		"fly":                            `unknown command "fly"`,
+		"serch":                          `did you mean "search"?`,
+		"run refuted-suspicion -from 1s": "add -svg FILE",
+		"run refuted-suspicion -svg x -from 2s -to 1s": "must be later",
+		"list gosip":                     `did you mean "gossip"?`,
+		"list log kv":                    "one topic at a time",
+		"run":                            "missing scenario name",
+		"run no-such-thing":              `no scenario is named "no-such-thing"`,
+		"run first-run -fast":            "-fast",
+		"run -seed 1":                    "missing scenario name",
+		"run minority refuted-suspicion": "one scenario at a time",
+		"search raft -seeds 1":           `unexpected argument "raft"`,
 	} {
 		if _, err := run(strings.Fields(args)...); err == nil || errors.Is(err, ErrFailed) || !strings.Contains(err.Error(), want) {
 			t.Errorf("sim %q: error %v, want %s", args, err, want)
@@ -63,11 +63,11 @@ func TestUsageErrors(t *testing.T) {
 }
 
 func TestFlagsMayPrecedeScenarioName(t *testing.T) {
-	after, err := run("run", "first-light", "-seed", "3")
+	after, err := run("run", "first-run", "-seed", "3")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if before, err := run("run", "-seed", "3", "first-light"); err != nil || before != after {
+	if before, err := run("run", "-seed", "3", "first-run"); err != nil || before != after {
 		t.Errorf("with -seed before the name: error %v, or the output differs", err)
 	}
 }

@@ -30,8 +30,8 @@ func listed(t *testing.T, args ...string) (names []string) {
 
 func TestEveryScenarioIsListedOnceUnderATopic(t *testing.T) {
 	names := listed(t)
-	if names[0] != "first-light" {
-		t.Errorf("the list starts with %s, want first-light", names[0])
+	if names[0] != "first-run" {
+		t.Errorf("the list starts with %s, want first-run", names[0])
 	}
 	if diff := cmp.Diff(slices.Sorted(slices.Values(scenario.Names())), slices.Sorted(slices.Values(names))); diff != "" {
 		t.Errorf("update sim/command/topics.txt (-scenarios +listed):\n%s", diff)
@@ -40,7 +40,7 @@ func TestEveryScenarioIsListedOnceUnderATopic(t *testing.T) {
 
 func TestListOneTopic(t *testing.T) {
 	names := listed(t, "gossip")
-	if !slices.Contains(names, "doubt") || !slices.Contains(names, "detour") || slices.Contains(names, "first-light") {
+	if !slices.Contains(names, "refuted-suspicion") || !slices.Contains(names, "indirect-probe") || slices.Contains(names, "first-run") {
 		t.Errorf("sim list gossip = %q, want only the gossip scenarios, including those that are also under start", names)
 	}
 }

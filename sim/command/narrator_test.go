@@ -24,11 +24,11 @@ func scenarioFile(t *testing.T, text string) string {
 }
 
 func TestFirstRunIsShort(t *testing.T) {
-	s, err := scenario.Load("first-light")
+	s, err := scenario.Load("first-run")
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, err := run("run", "first-light")
+	out, err := run("run", "first-run")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,15 +51,15 @@ func TestFirstRunIsShort(t *testing.T) {
 // A story shows what its scenario is about, using only lines of the trace, in order.
 func TestStoryIsAnExcerptOfTheTrace(t *testing.T) {
 	for name, events := range map[string][]string{
-		"first-light":          {"isolate leader", "crash: power fails", "becomes leader", "put color=blue", "failed at incarnation", "start: the disk has", "registering live member"},
-		"doubt":                {"pauses", "is suspected", "refuting suspect claim", "refuted"},
-		"rumour":               {"swim: a9 joined"},
-		"disruptive-server":    {"asks for pre-votes"},
-		"split-vote":           {"campaigns"},
-		"snapshot":             {"snapshot: saved", "sends snapshot", "snapshot: installed"},
-		"lock-changes-hands":   {"acquire job", "expect lock job"},
-		"ttl-runs-out":         {"dns: web", "deregistered service web"},
-		"datacenter-goes-dark": {"dark dc2", "wan: sees dc3\n", "query: shop"},
+		"first-run":           {"isolate leader", "crash: power fails", "becomes leader", "put color=blue", "failed at incarnation", "start: the disk has", "registering live member"},
+		"refuted-suspicion":   {"pauses", "is suspected", "refuting suspect claim", "refuted"},
+		"gossip-spreads":      {"swim: a9 joined"},
+		"disruptive-server":   {"asks for pre-votes"},
+		"split-vote":          {"campaigns"},
+		"snapshot":            {"snapshot: saved", "sends snapshot", "snapshot: installed"},
+		"lock-handoff":        {"acquire job", "expect lock job"},
+		"ttl-expires":         {"dns: web", "deregistered service web"},
+		"datacenter-failover": {"dark dc2", "wan: sees dc3\n", "query: shop"},
 	} {
 		story, err := run("run", name)
 		full, traceErr := run("run", name, "-trace")
@@ -86,7 +86,7 @@ func TestStoryIsAnExcerptOfTheTrace(t *testing.T) {
 }
 
 func TestStoryReportsGossipOnce(t *testing.T) {
-	out, err := run("run", "doubt")
+	out, err := run("run", "refuted-suspicion")
 	if n := strings.Count(out, "swim: a5 is suspected"); err != nil || n != 1 {
 		t.Errorf("error %v, %d lines about one suspicion:\n%s", err, n, out)
 	}
@@ -94,7 +94,7 @@ func TestStoryReportsGossipOnce(t *testing.T) {
 
 func TestTraceAndVerbosePrintEveryEvent(t *testing.T) {
 	for _, flag := range []string{"-trace", "-v"} {
-		out, err := run("run", "first-light", flag)
+		out, err := run("run", "first-run", flag)
 		if err != nil || !strings.HasPrefix(out, "    0.000000  --") || !strings.Contains(out, "votes for") || strings.Contains(out, "Add -trace") {
 			t.Errorf("%s: error %v, output starts with %.200q", flag, err, out)
 		}

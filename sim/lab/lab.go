@@ -23,27 +23,27 @@ var labs = []lab{
 	{
 		name: "elections", description: "campaign, vote, and count the votes", chapters: "chapter 4", pkg: "raft",
 		scripts:   []string{"rules_vote", "rules_campaign"},
-		scenarios: []string{"first-light", "split-vote", "shorter-log-loses", "disruptive-server"},
+		scenarios: []string{"first-run", "split-vote", "shorter-log-loses", "disruptive-server"},
 	},
 	{
 		name: "log", description: "make the logs agree, and commit", chapters: "chapters 5 and 7", pkg: "raft",
 		scripts:   []string{"rules_append", "rules_commit", "rules_back_up"},
-		scenarios: []string{"first-light", "minority", "conflicting-tail", "figure-8"},
+		scenarios: []string{"first-run", "minority", "conflicting-tail", "figure-8"},
 	},
 	{
 		name: "persistence", description: "persist state before responding", chapters: "chapter 6", pkg: "raft",
 		scripts:   []string{"rules_persist", "rules_persist_truncate"},
-		scenarios: []string{"vote-is-kept", "slow-disk", "crash-in-the-act", "all-restart-under-load"},
+		scenarios: []string{"vote-survives-crash", "slow-disk", "crash-on-election", "all-restart-under-load"},
 	},
 	{
 		name: "snapshots", description: "compact the log, and install a snapshot", chapters: "chapter 8", pkg: "raft",
 		scripts:   []string{"rules_compact", "rules_snapshot_receive", "rules_snapshot_send"},
-		scenarios: []string{"snapshot", "part-comes-twice", "snapshot-cut-short", "second-snapshot"},
+		scenarios: []string{"snapshot", "duplicate-chunk", "snapshot-interrupted", "second-snapshot"},
 	},
 	{
 		name: "gossip", description: "suspect, refute, and spread updates", chapters: "chapters 11 to 14", pkg: "swim",
 		scripts:   []string{"rules_updates", "rules_retransmit", "rules_refute", "rules_confirm", "rules_relay", "rules_failed_probe"},
-		scenarios: []string{"detour", "doubt", "rumour", "gossip-loss"},
+		scenarios: []string{"indirect-probe", "refuted-suspicion", "gossip-spreads", "gossip-loss"},
 	},
 }
 

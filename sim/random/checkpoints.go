@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"praetor/sim/internal/former"
 	"praetor/sim/scenario"
 )
 
@@ -19,9 +20,14 @@ type checkpoint struct {
 	hasAgents         bool // there are client agents
 }
 
-// checkpoints returns all checkpoints in scenario order.
+// checkpoints returns all checkpoints. They are ordered by the released names of their
+// files, so that renaming a scenario does not change what a seed generates.
 var checkpoints = sync.OnceValue(func() (all []checkpoint) {
-	for _, name := range scenario.Names() {
+	names := scenario.Names()
+	slices.SortFunc(names, func(a, b string) int {
+		return strings.Compare(former.ReleasedFile(a)+".txt", former.ReleasedFile(b)+".txt")
+	})
+	for _, name := range names {
 		s, err := scenario.Load(name)
 		if err != nil {
 			panic(err) // built-in scenarios are valid

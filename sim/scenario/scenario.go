@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"praetor/internal/lib/spelling"
+	"praetor/sim/internal/former"
 	"praetor/sim/scenarios"
 )
 
@@ -54,8 +55,10 @@ func Names() []string {
 	return list
 }
 
-// Load returns the built-in scenario with the given name.
+// Load returns the built-in scenario with the given name. It also accepts the name that
+// a renamed scenario had in an earlier release.
 func Load(name string) (*Scenario, error) {
+	name = former.CurrentFile(name)
 	b, err := scenarios.Files.ReadFile(name + ".txt")
 	if err != nil {
 		return nil, fmt.Errorf("sim: no scenario is named %q%s; run \"sim list\" for a list", name, strings.TrimSuffix(spelling.DidYouMean(name, Names(), nil), "?"))

@@ -60,7 +60,7 @@ func checkSelfContained(t *testing.T, b []byte) {
 // shows every host.
 func TestSVGIsSelfContained(t *testing.T) {
 	testdepth.SkipIfShort(t, "it draws whole runs")
-	for _, name := range []string{"first-light", "minority", "crash-in-the-act", "lights-out"} {
+	for _, name := range []string{"first-run", "minority", "crash-on-election", "power-outage"} {
 		r := recordRun(t, name)
 		b := story.SVG(r, nil, story.Window{})
 		checkWellFormed(t, b)
@@ -83,7 +83,7 @@ func TestSVGIsSelfContained(t *testing.T) {
 // A page is self-contained, and it escapes all text from the run.
 func TestPageIsSelfContainedAndEscaped(t *testing.T) {
 	testdepth.SkipIfShort(t, "runs a scenario")
-	r := recordRun(t, "first-light")
+	r := recordRun(t, "first-run")
 	for i := range r.Events {
 		if r.Events[i].Kind == story.Step {
 			r.Events[i].Text = `crash </script><script>alert("n1")</script>`
@@ -109,7 +109,7 @@ func TestPageIsSelfContainedAndEscaped(t *testing.T) {
 // Events outside the window are not drawn, except for the other ends of messages and
 // requests.
 func TestWindowLimitsEvents(t *testing.T) {
-	r := recordRun(t, "first-light")
+	r := recordRun(t, "first-run")
 	w := story.Window{From: 300 * time.Millisecond, To: 500 * time.Millisecond}
 	b := story.SVG(r, nil, w)
 	if !bytes.Contains(b, []byte("leads term 1")) {
@@ -167,7 +167,7 @@ func TestIntervalsAreDrawn(t *testing.T) {
 // The diagram shows a restarted server catching up.
 func TestDiagramShowsCatchUp(t *testing.T) {
 	last := map[string]story.State{}
-	for _, e := range story.NewView(recordRun(t, "first-light"), nil, story.Window{}).Events {
+	for _, e := range story.NewView(recordRun(t, "first-run"), nil, story.Window{}).Events {
 		maps.Copy(last, e.States)
 	}
 	if last["n1"].Commit == 0 || last["n1"].Commit != last["n3"].Commit {
@@ -185,12 +185,12 @@ func TestEmptyRecordDoesNotPanic(t *testing.T) {
 // otherwise crowd out.
 func TestGossipOnAxisOnlyWithoutOtherTraffic(t *testing.T) {
 	const gossipOnlyClass = `class="story gossips"`
-	r := recordRun(t, "detour")
+	r := recordRun(t, "indirect-probe")
 	picture := string(story.SVG(r, nil, story.Window{From: 2400 * time.Millisecond, To: 3100 * time.Millisecond}))
 	if !strings.Contains(picture, gossipOnlyClass) || strings.Count(picture, " s</text>") < 4 {
 		t.Error("pings are not on the axis of a gossip-only run")
 	}
-	if r := recordRun(t, "first-light"); strings.Contains(string(story.SVG(r, nil, story.Window{})), gossipOnlyClass) {
+	if r := recordRun(t, "first-run"); strings.Contains(string(story.SVG(r, nil, story.Window{})), gossipOnlyClass) {
 		t.Error("gossip is on the axis of a run with Raft traffic")
 	}
 }
@@ -200,9 +200,9 @@ func TestGossipOnAxisOnlyWithoutOtherTraffic(t *testing.T) {
 func TestPlayerOpensWhereServersDisagreeMost(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs whole scenarios")
 	for name, want := range map[string]string{
-		"figure-8":    "n1 1 2 4, n2 1 2 4, n3 1 2, n4 1, n5 1 3 5 leads",
-		"minority":    "n1 1 leads, n2 1, .* 1 2 leads.*",
-		"first-light": "n1, n2, n3", // the servers never disagree
+		"figure-8":  "n1 1 2 4, n2 1 2 4, n3 1 2, n4 1, n5 1 3 5 leads",
+		"minority":  "n1 1 leads, n2 1, .* 1 2 leads.*",
+		"first-run": "n1, n2, n3", // the servers never disagree
 	} {
 		view := story.NewView(recordRun(t, name), nil, story.Window{})
 		states, terms := map[string]story.State{}, map[string]string{}
@@ -227,7 +227,7 @@ func TestPlayerOpensWhereServersDisagreeMost(t *testing.T) {
 
 // A window that starts at a pre-vote response also shows the request.
 func TestVoteResponseIsDrawnWithItsRequest(t *testing.T) {
-	r := recordRun(t, "first-light")
+	r := recordRun(t, "first-run")
 	i := slices.IndexFunc(r.Events, func(e story.Event) bool { return e.Kind == story.Receive && strings.HasSuffix(e.Text, "pre-vote yes") })
 	picture := string(story.SVG(r, nil, story.Window{From: r.Events[i].At, To: r.Events[i].At + time.Millisecond}))
 	for _, label := range []string{">pre-vote?<", ">pre-vote yes<"} {

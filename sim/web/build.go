@@ -20,6 +20,7 @@ import (
 
 	"praetor/sim/bugs"
 	"praetor/sim/command"
+	"praetor/sim/internal/former"
 	"praetor/sim/random"
 	"praetor/sim/scenario"
 	"praetor/sim/web/play"
@@ -147,6 +148,7 @@ func (s site) addContents(missingBugs []string) error {
 		"scenarios": append(scenario.Names(), generated.Lines...),
 		"topics":    append(command.Topics(), generated),
 		"bugs":      slices.DeleteFunc(planted, func(b bugs.Bug) bool { return slices.Contains(missingBugs, b.Name) }),
+		"renamed":   former.RenamedFiles(),
 		"welcome":   play.Run(play.Request{Text: welcomeScenario, Seed: "1"}),
 		"steps":     scenario.Usage(),
 		"files":     slices.Sorted(maps.Keys(s)),

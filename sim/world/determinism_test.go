@@ -37,7 +37,7 @@ func TestSameSeedSameTrace(t *testing.T) {
 // Different seeds give different hashes, and printing the trace does not change the
 // hash.
 func TestHashDependsOnSeedButNotOnOutput(t *testing.T) {
-	s, err := scenario.Load("first-light")
+	s, err := scenario.Load("first-run")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -68,11 +68,11 @@ test('the browser and the native simulator produce the same run', async () => {
   const prepared = await page.locator('.verdict small').textContent() // from the precomputed run
   await press('Run')
   await verdict(prepared)
-  await page.locator('[name=name]').selectOption('first-light')
-  await verdict(nativeHash('first-light'))
+  await page.locator('[name=name]').selectOption('first-run')
+  await verdict(nativeHash('first-run'))
   await assertAccessible(page)
   await press('Next seed')
-  await verdict(nativeHash('first-light', '-seed', '2'))
+  await verdict(nativeHash('first-run', '-seed', '2'))
 })
 
 /** Runs in the page, and records when the first diagram and the verdict are painted. */
@@ -123,8 +123,8 @@ test('the simulator loads if the server sets Content-Encoding', async () => {
   const body = gunzipSync(await readFile(join(SITE, 'sim.wasm.gz'))) // the browser passes decompressed data to the page
   let served
   await tab.context().route('**/sim.wasm.gz', route => served = route.fulfill({body}))
-  await tab.goto(site + '#name=doubt')
-  await tab.getByText(nativeHash('doubt')).waitFor()
+  await tab.goto(site + '#name=doubt') // the released name of refuted-suspicion
+  await tab.getByText(nativeHash('refuted-suspicion')).waitFor()
   assert(served)
   await tab.close()
 })
@@ -308,7 +308,7 @@ test('update the screenshot', {skip: !process.env.PICTURE}, async () => {
 
 test('faults can be added by touch on a tablet', async () => {
   const tablet = await newTab(browser, browserErrors, {viewport: {width: 820, height: 1180}, hasTouch: true, isMobile: true})
-  await tablet.goto(site + '#name=doubt')
+  await tablet.goto(site + '#name=refuted-suspicion')
   await tablet.getByText('All invariants hold').waitFor()
   assert.equal(await tablet.evaluate(() => document.documentElement.scrollWidth), 820)
   await tablet.touchscreen.tap(...await lifeline(tablet))
@@ -318,7 +318,7 @@ test('faults can be added by touch on a tablet', async () => {
 })
 
 test('the page of "sim run -html" has the same player', async () => {
-  nativeHash('doubt', '-html', join(SITE, 'run.html'))
+  nativeHash('refuted-suspicion', '-html', join(SITE, 'run.html'))
   await page.goto(site + 'run.html')
   await press('Skip to end')
   await page.locator('.ev.say', {hasText: 'refutes'}).first().waitFor()

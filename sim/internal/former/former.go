@@ -1,9 +1,10 @@
-// Package former keeps scenario files from earlier releases working after the
-// simulator's text is reworded. Scenarios name invariants in "overlook" steps and quote
-// trace lines in "says" conditions, so both are part of the file format.
+// Package former keeps scenario files and commands from earlier releases working after
+// the simulator's text is reworded. Scenarios name invariants in "overlook" steps and quote
+// trace lines in "says" conditions, so both are part of the file format. Commands and links
+// name built-in scenarios and planted bugs.
 //
 // When you reword a released invariant name or a line that a host logs, add an entry to
-// invariants.txt or lines.txt.
+// invariants.txt or lines.txt. When you rename a released scenario or bug, add one to files.txt.
 package former
 
 import (
@@ -20,6 +21,8 @@ var (
 	invariantTable string
 	//go:embed lines.txt
 	lineTable string
+	//go:embed files.txt
+	fileTable string
 )
 
 // An entry pairs a current text with its released wording.
@@ -47,6 +50,32 @@ func CurrentName(name string) string {
 	for _, e := range invariants() {
 		if e.released == name {
 			return e.current
+		}
+	}
+	return name
+}
+
+var files = sync.OnceValue(func() []entry { return parse(fileTable) })
+
+// RenamedFiles maps the released names of renamed scenarios and planted bugs to their
+// current names. A name has no directory and no extension.
+func RenamedFiles() map[string]string {
+	renamed := map[string]string{}
+	for _, e := range files() {
+		renamed[e.released] = e.current
+	}
+	return renamed
+}
+
+// CurrentFile returns the current name of a renamed scenario or planted bug. It returns
+// any other name unchanged.
+func CurrentFile(name string) string { return cmp.Or(RenamedFiles()[name], name) }
+
+// ReleasedFile is the inverse of [CurrentFile].
+func ReleasedFile(name string) string {
+	for _, e := range files() {
+		if e.current == name {
+			return e.released
 		}
 	}
 	return name

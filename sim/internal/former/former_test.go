@@ -78,3 +78,32 @@ func TestLine(t *testing.T) {
 		}
 	}
 }
+
+func TestEveryReleasedScenarioAndBugResolves(t *testing.T) {
+	text, err := os.ReadFile("testdata/released.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, names, _ := strings.Cut(string(text), "\n")
+	dir, unused := "", RenamedFiles()
+	for name := range strings.FieldsSeq(names) {
+		if heading, ok := strings.CutSuffix(name, ":"); ok {
+			dir = "../../" + heading + "/"
+			continue
+		}
+		delete(unused, name)
+		current := CurrentFile(name)
+		if _, err := os.Stat(dir + current + ".txt"); err != nil {
+			t.Errorf("the released name %s needs an entry in files.txt: %v", name, err)
+		}
+		if got := ReleasedFile(current); got != name {
+			t.Errorf("ReleasedFile(%q) = %q, want %q", current, got, name)
+		}
+		if _, err := os.Stat(dir + name + ".txt"); err == nil && current != name {
+			t.Errorf("the alias %s hides a file of that name", name)
+		}
+	}
+	if len(unused) > 0 {
+		t.Errorf("files.txt has aliases that were never released: %v", unused)
+	}
+}

@@ -14,6 +14,9 @@ const fields = /** @type {(keyof Setup)[]} */ (Object.keys(defaults))
 export function fromHash(hash) {
   const params = new URLSearchParams(hash.slice(1)), setup = {...defaults}
   for (const field of fields) setup[field] = params.get(field) || defaults[field]
+  for (const field of /** @type {const} */ (['name', 'bug'])) { // a link may be from an earlier release
+    if (Object.hasOwn(contents.renamed, setup[field])) setup[field] = contents.renamed[setup[field]]
+  }
   return params.get('name') || setup.text ? setup : {...setup, text: contents.welcome.text ?? ''}
 }
 

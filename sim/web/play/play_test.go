@@ -15,10 +15,10 @@ import (
 func TestDetailsAreDrawnWithoutChangingRun(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs whole scenarios")
 	for name, labels := range map[string][]string{
-		"detour":             {">ping<", ">ping-req a", ">ack<"},
-		"doubt":              {">suspects a5<", ">refutes<", ">a5 is alive<", ">pauses<"},
-		"first-light":        {" is dead<"},
-		"lock-changes-hands": {">acquire job for s1: ok<"},
+		"indirect-probe":     {">ping<", ">ping-req a", ">ack<"},
+		"refuted-suspicion":  {">suspects a5<", ">refutes<", ">a5 is alive<", ">pauses<"},
+		"first-run":          {" is dead<"},
+		"lock-handoff":       {">acquire job for s1: ok<"},
 		"dns-without-leader": {">look up "},
 	} {
 		s, err := scenario.Load(name)
@@ -73,7 +73,7 @@ func TestAddedFaultViolatesNoProtocolInvariant(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it runs a scenario eight times")
 	for _, step := range []string{"crash n2", "isolate n3", "pause n2 for 5s", "disk n2 sync=200ms"} {
 		for _, at := range []time.Duration{41 * time.Second, 99 * time.Second} {
-			r := Run(Request{Name: "first-light", Seed: "1", Fault: &Fault{at, step}})
+			r := Run(Request{Name: "first-run", Seed: "1", Fault: &Fault{at, step}})
 			if r.View.Story != nil {
 				t.Errorf("%s at %v: %s: %s", step, at, r.Rule, r.Detail)
 			}
@@ -83,9 +83,9 @@ func TestAddedFaultViolatesNoProtocolInvariant(t *testing.T) {
 
 func TestInvalidRequestReturnsError(t *testing.T) {
 	for want, req := range map[string]Request{
-		`the seed "-1"`:    {Name: "first-light", Seed: "-1"},
+		`the seed "-1"`:    {Name: "first-run", Seed: "-1"},
 		"no scenario":      {Name: "last-light", Seed: "1"},
-		"invalid duration": {Name: "first-light", Seed: "1", From: "soon"},
+		"invalid duration": {Name: "first-run", Seed: "1", From: "soon"},
 		"line 2":           {Text: "servers 3\ncrahs n1", Seed: "1"},
 		"no host n7":       {Text: "servers 3", Seed: "1", Fault: &Fault{time.Second, "crash n7"}},
 		"move the line up": {Text: "servers 3\nwait 2s\nwhen 1s: crash n1", Seed: "1"},
