@@ -21,6 +21,7 @@ import (
 	"praetor/internal/lib/inprocess"
 	"praetor/internal/lib/pace"
 	"praetor/internal/lib/progress"
+	"praetor/internal/lib/sizes"
 	"praetor/kv"
 )
 
@@ -107,6 +108,7 @@ type API struct {
 	cache   *responseCache
 	refills coalesce.Group[string, *inprocess.Response] // by cache key
 	logins  loginState
+	sizes   sizes.Overrides
 }
 
 // New returns an API for the agent and the store in cfg.
@@ -137,7 +139,7 @@ func New(cfg Config) *API {
 	if cfg.Cluster == nil {
 		cfg.Cluster = func() (none diagnosis.Cluster) { return none }
 	}
-	a := &API{cfg: cfg}
+	a := &API{cfg: cfg, sizes: sizes.From(cfg.Context)}
 	a.SetRates(cfg.Rates)
 	a.router = newRouter(a.statusRoutes(), a.kvRoutes(), a.sessionRoutes(), a.txnRoutes(), a.catalogRoutes(), a.overviewRoutes(), a.healthRoutes(), a.queryRoutes(),
 		a.agentRoutes(), a.diagnosisRoutes(), a.agentLogRoutes(), a.eventRoutes(), a.agentServiceRoutes(), a.agentCheckRoutes(),
@@ -193,6 +195,7 @@ func (a *API) serve(c *call, route *route) (status int) {
 		c.w.Header().Set("Allow", route.allow())
 		return writeError(c.w, c.r, &Error{http.StatusMethodNotAllowed, "method " + c.r.Method + " not allowed"})
 	}
+	c.chunkSize = a.sizes.ResponseChunk
 	c.isDelete = m.name == http.MethodDelete || m.name == http.MethodPut && route.putDeletes
 	value, err := a.callHandler(c, route, m, useCache)
 	if remote, ok := errors.AsType[otherDatacenterError](err); ok {

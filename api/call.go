@@ -33,8 +33,9 @@ type call struct {
 
 	pacing
 
-	chunks chunkWriter  // sends a long response in chunks
-	gzip   *gzip.Writer // nil unless the response is compressed
+	chunks    chunkWriter  // sends a long response in chunks
+	chunkSize int          // if not 0, replaces the constant
+	gzip      *gzip.Writer // nil unless the response is compressed
 
 	mode state.ReadMode // the consistency mode in which a read is served
 

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"reflect"
@@ -106,7 +107,7 @@ const chunkSize = 32 << 10
 // flush sends b if it holds at least chunkSize bytes. It returns the buffer to continue
 // appending to.
 func (w *chunkWriter) flush(b []byte) []byte {
-	if w == nil || len(b) < chunkSize {
+	if w == nil || len(b) < cmp.Or(w.call.chunkSize, chunkSize) {
 		return b
 	}
 	w.call.release()

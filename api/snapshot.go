@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -161,7 +162,7 @@ const restoreChunkSize = state.MaxRestoreChunk - 1024
 // first chunk is not the start of a valid state. Each chunk is decompressed while the
 // previous one is being replicated.
 func (a *API) uploadChunks(c *call, u *upload, saved io.Reader, size uint64) error {
-	chunk := make([]byte, restoreChunkSize)
+	chunk := make([]byte, cmp.Or(a.sizes.RestoreChunk, restoreChunkSize))
 	var writing sync.WaitGroup // at most one write, so that the chunks stay in order
 	var writeErr error
 	for {

@@ -17,6 +17,7 @@ import (
 	"praetor/internal/lib/metric"
 	"praetor/internal/lib/network"
 	"praetor/internal/lib/radix"
+	"praetor/internal/lib/sizes"
 	"praetor/internal/state"
 )
 
@@ -45,6 +46,7 @@ type Config struct {
 	Network            network.Network // used to reach the issuers of bearer tokens
 	Rand               entropy.Source
 	Log                *slog.Logger
+	Sizes              sizes.Overrides // zero outside tests
 }
 
 // Store is the replicated state of a server; see api.Store.
@@ -78,6 +80,7 @@ type Guard struct {
 func New(c Config) *Guard {
 	g := &Guard{Config: c, InternalSecret: c.Rand.UUID(), started: c.Now()}
 	g.remote.inFlight, g.remote.slots = map[acl.Digest]*lookup{}, make(chan struct{}, maxLookups)
+	g.memo.size, g.remote.cache.Capacity = uint64(c.Sizes.MemoSlots), c.Sizes.CachedTokens
 	g.forceDeny.Store(new(radix.New[bool]()))
 	return g
 }

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"crypto/subtle"
 	"hash/maphash"
 	"sync/atomic"
@@ -16,7 +17,10 @@ const memoSlots = 1024
 // A memo remembers the identities that were resolved from one acl.State. That state is
 // immutable, and any change to a token, role or policy replaces it, so the memo cannot
 // delay a revocation. The zero value is an empty memo.
-type memo struct{ current atomic.Pointer[memoTable] }
+type memo struct {
+	current atomic.Pointer[memoTable]
+	size    uint64 // slots in use; 0 means all
+}
 
 type memoTable struct {
 	state *acl.State
@@ -41,7 +45,7 @@ func (m *memo) resolve(s *acl.State, secret, datacenter string, now time.Time, w
 		t = &memoTable{state: s, seed: maphash.MakeSeed()}
 		m.current.Store(t)
 	}
-	slot := &t.slots[maphash.String(t.seed, secret)%memoSlots]
+	slot := &t.slots[maphash.String(t.seed, secret)%cmp.Or(m.size, memoSlots)]
 	e := slot.Load()
 	if e != nil && subtle.ConstantTimeCompare(e.secret, []byte(secret)) == 1 && e.datacenter == datacenter && !e.identity.Token.Expired(now) {
 		return e.identity, nil

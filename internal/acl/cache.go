@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cmp"
 	"container/list"
 	"math"
 	"time"
@@ -45,13 +46,14 @@ func (p CachePolicy) AllowsUnknown(allowByDefault bool) bool {
 	return p.Down == DownAllow || p.Down != DownDeny && allowByDefault
 }
 
-// MaxCachedTokens is the capacity of a Cache. The least recently used token is evicted first.
+// MaxCachedTokens is the default capacity of a Cache. The least recently used token is evicted first.
 const MaxCachedTokens = 8192
 
 // A Cache stores tokens that servers have resolved. The zero value is an empty cache.
 type Cache struct {
-	entries map[Digest]*list.Element
-	order   list.List // of *cacheEntry, most recently used first
+	Capacity int // 0 means MaxCachedTokens
+	entries  map[Digest]*list.Element
+	order    list.List // of *cacheEntry, most recently used first
 }
 
 type cacheEntry struct {
@@ -80,7 +82,7 @@ func (c *Cache) Put(secret Digest, id Identity, at time.Duration) {
 	if c.entries == nil {
 		c.entries = map[Digest]*list.Element{}
 	}
-	if len(c.entries) == MaxCachedTokens {
+	if len(c.entries) == cmp.Or(c.Capacity, MaxCachedTokens) {
 		delete(c.entries, c.order.Remove(c.order.Back()).(*cacheEntry).secret)
 	}
 	c.entries[secret] = c.order.PushFront(&cacheEntry{secret, id, at})

@@ -25,7 +25,7 @@ func (a *Agent) buildAccess() error {
 		Node: a.cfg.Node.Name, Datacenter: a.cfg.Node.Datacenter, Primary: c.Primary,
 		AllowByDefault: c.DefaultPolicy == "allow", CachePolicy: acl.CachePolicy{TTL: c.TokenTTL, Down: acl.DownPolicy(c.DownPolicy)},
 		EnforceKeyList: c.KeyListPolicy, ReplicateTokens: c.ReplicateTokens, Tokens: a.tokens, Dir: a.data, Now: time.Now, Log: a.log,
-		Network: a.opts.Network, Rand: a.opts.Rand, OnlyIfForced: !c.Enabled,
+		Network: a.opts.Network, Rand: a.opts.Rand, OnlyIfForced: !c.Enabled, Sizes: a.opts.Sizes,
 	}
 	defer func() { a.aclGuard.SetForceDeny(a.enforcer.current.Load().Mode.Has(security.Deny)) }()
 	if a.server == nil {

@@ -24,6 +24,7 @@ import (
 	"praetor/internal/datadir"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/network"
+	"praetor/internal/lib/sizes"
 	"praetor/internal/lib/slowlock"
 	"praetor/internal/localcatalog"
 	"praetor/raft/wal"
@@ -48,6 +49,7 @@ type Options struct {
 	Network network.Network // opens every socket and resolves every name
 	Rand    entropy.Source  // provides every random number, except inside crypto/tls
 	FS      datadir.FS      // holds the data directory
+	Sizes   sizes.Overrides // shrinks internal limits
 }
 
 func (opts *Options) setDefaults() {
@@ -120,7 +122,7 @@ func (a *Agent) inWAN() bool { return a.server != nil && a.server.federation.Poo
 func Start(opts Options) (_ *Agent, err error) {
 	tuneGC()
 	opts.setDefaults()
-	ctx, cancel := context.WithCancelCause(context.Background())
+	ctx, cancel := context.WithCancelCause(sizes.With(context.Background(), opts.Sizes))
 	a := &Agent{
 		cfg: opts.Config, opts: opts, logStream: new(telemetry.LogStream), cancel: cancel,
 		events:  telemetry.NewEventLog(),
@@ -185,7 +187,7 @@ func (a *Agent) buildServices(ctx context.Context, c loop.Clock) (err error) {
 	checks := a.cfg.Checks
 	a.services, err = services.New(ctx, c, services.Options{
 		Local: localcatalog.Config{
-			Node: a.catalogNode(), OutputDelay: checks.OutputDelay,
+			Node: a.catalogNode(), OutputDelay: checks.OutputDelay, Sizes: a.opts.Sizes,
 			OutputMax: checks.OutputMax, DiscardOutput: checks.DiscardOutput, Rand: a.opts.Rand.NewRand(),
 		},
 		Scripts: checks.Scripts, LocalScripts: checks.LocalScripts, TLS: a.trust.HealthCheckConfig,

@@ -154,6 +154,7 @@ func (a *serverAgent) serverConfig() server.Config {
 		MaxRequests:      server.DefaultMaxRequests + max(0, a.cfg.Limits.BlockingQueries-api.DefaultMaxWaiting), // all may await one barrier
 		SnapshotEntries:  reloadable.SnapshotEntries, SnapshotInterval: reloadable.SnapshotInterval,
 		History:   server.HistoryConfig{Disabled: !a.cfg.History.Enabled, Limits: a.cfg.History.Limits()},
+		Sizes:     a.opts.Sizes,
 		WallClock: func(time.Duration) time.Time { return time.Now() },
 		Rand:      a.opts.Rand.NewRand(),
 		Trace:     telemetry.NewRaftLog(a.log, a.memberName).Log,

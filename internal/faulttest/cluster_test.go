@@ -14,8 +14,10 @@ import (
 	"time"
 
 	"praetor/internal/agent/pki"
+	"praetor/internal/dev/randomsizes"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/network/memnet"
+	"praetor/internal/lib/sizes"
 )
 
 // A layout describes the cluster that a run uses.
@@ -29,6 +31,9 @@ type layout struct {
 	StaleDiscovery     bool   // agents have discovery_max_stale
 	LANDelay, WANDelay time.Duration
 	ExtraClients       int // client agents in dc1 beyond the usual two
+
+	Sizes       sizes.Overrides // see withRandomSizes
+	SegmentSize int64           // of the Raft log; 0 means 32 KiB
 }
 
 func randomLayout(rng *rand.Rand) layout {
@@ -43,6 +48,21 @@ func randomLayout(rng *rand.Rand) layout {
 		LANDelay:       pick(rng, 0, time.Millisecond, 3*time.Millisecond),
 		WANDelay:       pick(rng, 5*time.Millisecond, 40*time.Millisecond),
 	}
+}
+
+// withRandomSizes returns l with the internal limits that seed selects. One seed in eight
+// keeps all production values.
+func (l layout) withRandomSizes(seed uint64) layout {
+	rng := entropy.Seeded(fmt.Sprint("sizes", seed)).NewRand()
+	if rng.IntN(8) == 0 {
+		return l
+	}
+	l.Sizes, l.SegmentSize = randomsizes.Choose(rng), pick[int64](rng, 4<<10, 8<<10, 32<<10)
+	// Under every other policy, users can rely on these caches during an outage.
+	if l.DownPolicy != "deny" {
+		l.Sizes.CachedTokens, l.Sizes.CachedAnswers = 0, 0
+	}
+	return l
 }
 
 func (l layout) hasACLs() bool { return l.DownPolicy != "" }

@@ -1,6 +1,7 @@
 package faulttest
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -13,14 +14,15 @@ import (
 // A mount is one process's access to a drive. It implements datadir.FS.
 type mount struct {
 	*drive
-	root string // the path at which the drive appears
+	root        string // the path at which the drive appears
+	segmentSize int64  // of the Raft log; 0 means 32 KiB
 }
 
 // mount returns the file system for a new process. Earlier processes lose their access.
 func (d *drive) mount(root string) *mount {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.mounted = &mount{d, root}
+	d.mounted = &mount{drive: d, root: root}
 	return d.mounted
 }
 
@@ -92,7 +94,7 @@ func (m *mount) Lock(string, int) (io.Closer, error) { return io.NopCloser(nil),
 
 func (m *mount) OpenLog(p string, _ bool) (wal.Disk, wal.Options, error) {
 	d, err := withMount(m, func() (wal.Disk, error) { return logDisk{m, m.dirs[m.name(p)]}, nil })
-	return d, wal.Options{SegmentSize: 32 << 10}, err
+	return d, wal.Options{SegmentSize: cmp.Or(m.segmentSize, 32<<10)}, err
 }
 
 // slowSync sleeps before calling op, so that a crash can occur between a write and its

@@ -81,7 +81,11 @@ func (n *node) loadConfig() (*config.Config, []string, error) {
 }
 
 // mount gives a new process access to the node's drive.
-func (n *node) mount() datadir.FS { return n.drive.mount(n.path()) }
+func (n *node) mount() datadir.FS {
+	m := n.drive.mount(n.path())
+	m.segmentSize = n.SegmentSize
+	return m
+}
 
 // start starts the agent unless it is running.
 func (n *node) start() {
@@ -95,6 +99,7 @@ func (n *node) start() {
 	p.agent, err = agent.Start(agent.Options{
 		Config: cfg, Version: "test", Log: cmp.Or(n.log, n.logger(n.name)), Reload: n.loadConfig,
 		Network: p.host, FS: n.mount(), Rand: entropy.Seeded(fmt.Sprint(n.seed, n.addr, n.startCount.Add(1))),
+		Sizes: n.Sizes,
 	})
 	if err != nil {
 		p.host.Kill()

@@ -85,7 +85,7 @@ func simulateSeed(t *testing.T, seed uint64, l layout, rng *rand.Rand) *run {
 	if *faultFlag != "" {
 		plan = planMatching(t, rng, l, *faultFlag)
 	}
-	return simulate(t, seed, l, func(o *operator) { o.runPlan(plan) })
+	return simulate(t, seed, l.withRandomSizes(seed), func(o *operator) { o.runPlan(plan) })
 }
 
 // simulateAlone injects f into the first datacenter of a new cluster without workloads.

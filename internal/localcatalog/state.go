@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"praetor/catalog"
+	"praetor/internal/lib/sizes"
 )
 
 // never is the value of an unset deadline.
@@ -18,12 +19,13 @@ const never time.Duration = math.MaxInt64
 
 // Config is the configuration of a State.
 type Config struct {
-	Node          catalog.Node  // the desired catalog entry for this node; indexes are ignored
-	SyncInterval  time.Duration // time between full syncs in a small cluster; 0 means 1 minute
-	OutputDelay   time.Duration // how long an output-only change may be delayed; 0 means no delay
-	OutputMax     int           // bytes of output to retain per check; 0 means catalog.MaxOutput
-	DiscardOutput bool          // never send outputs to the catalog
-	Rand          *rand.Rand    // source of jitter for syncs and retries
+	Node          catalog.Node    // the desired catalog entry for this node; indexes are ignored
+	SyncInterval  time.Duration   // time between full syncs in a small cluster; 0 means 1 minute
+	OutputDelay   time.Duration   // how long an output-only change may be delayed; 0 means no delay
+	OutputMax     int             // bytes of output to retain per check; 0 means catalog.MaxOutput
+	DiscardOutput bool            // never send outputs to the catalog
+	Rand          *rand.Rand      // source of jitter for syncs and retries
+	Sizes         sizes.Overrides // zero outside tests
 	// Unreadable reports whether the agent has a stored definition for this service or
 	// check ID that it cannot read. If so, the catalog entry is left unchanged. A nil
 	// function means that all definitions are readable.

@@ -1,6 +1,7 @@
 package localcatalog
 
 import (
+	"cmp"
 	"math/bits"
 	"slices"
 	"strings"
@@ -150,7 +151,7 @@ func (s *State) nextCalls(now time.Duration) []Call {
 // list the removed check under another service.
 func (s *State) nextWrites() (calls []Call) {
 	st := &s.sync
-	for from := st.cursor; len(calls) < maxConcurrentCalls; {
+	for from := st.cursor; len(calls) < cmp.Or(s.cfg.Sizes.ConcurrentSyncs, maxConcurrentCalls); {
 		group, ok := s.indexes.nextUnsyncedGroup(from)
 		if !ok || len(calls) > 0 && (group == "" || st.hasPending(group)) {
 			break

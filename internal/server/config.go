@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"time"
 
+	"praetor/internal/lib/sizes"
 	"praetor/internal/security"
 	"praetor/internal/state"
 	"praetor/raft"
@@ -51,6 +52,7 @@ type Config struct {
 	SnapshotInterval  time.Duration // average delay before that snapshot; negative means no delay
 	SnapshotBytes     int           // also take a snapshot after this many bytes of commands
 
+	Sizes   sizes.Overrides // zero outside tests
 	History HistoryConfig
 	// WallClock returns the date and time at the monotonic time now. Only the history
 	// uses it. If it is nil, the clock starts at the Unix epoch.
@@ -90,7 +92,7 @@ func (c *Config) setDefaults() {
 	c.MaxRequests = cmp.Or(c.MaxRequests, DefaultMaxRequests)
 	c.SnapshotEntries = cmp.Or(c.SnapshotEntries, DefaultSnapshotEntries)
 	c.SnapshotInterval = cmp.Or(c.SnapshotInterval, DefaultSnapshotInterval)
-	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, DefaultSnapshotBytes)
+	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, c.Sizes.SnapshotBytes, DefaultSnapshotBytes)
 	c.History.Limits = cmp.Or(c.History.Limits, state.DefaultHistoryLimits)
 	if c.WallClock == nil {
 		c.WallClock = time.Unix(0, 0).Add
@@ -116,6 +118,11 @@ func (s *Server) Tune(c Config) error {
 func (s *Server) raftConfig() raft.Config {
 	c := s.cfg.Raft
 	c.ID, c.Rand = s.cfg.ID, s.newRand()
+	z := s.cfg.Sizes
+	c.MaxAppendBytes, c.MaxInflight = cmp.Or(c.MaxAppendBytes, z.AppendBytes), cmp.Or(c.MaxInflight, z.Inflight)
+	c.MaxInflightBytes = cmp.Or(c.MaxInflightBytes, z.InflightBytes)
+	c.SnapshotPartBytes = cmp.Or(c.SnapshotPartBytes, z.SnapshotPartBytes)
+	c.KeepBytes, c.CatchUpBytes = cmp.Or(c.KeepBytes, z.KeepBytes), cmp.Or(c.CatchUpBytes, z.CatchUpBytes)
 	if s.cfg.Trace != nil {
 		c.Trace = func(e raft.TraceEvent) {
 			s.cfg.Trace(TraceEvent{At: e.At, Node: s.cfg.Name, Term: e.Term, What: "raft: " + e.What})

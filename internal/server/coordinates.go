@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -47,7 +48,7 @@ func (s *Server) writeCoordinates(now time.Duration) {
 		all = append(all, catalog.Coordinate{Node: node, Coord: buf.pending[node]})
 	}
 	clear(buf.pending)
-	for batch := range slices.Chunk(all, coordinateBatchSize) {
+	for batch := range slices.Chunk(all, cmp.Or(s.cfg.Sizes.CoordinateBatch, coordinateBatchSize)) {
 		if s.writes.numPending >= s.cfg.MaxRequests {
 			return
 		}

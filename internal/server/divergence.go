@@ -102,7 +102,7 @@ func (s *Server) receiveRaft(now time.Duration, a arrival) {
 		// campaigning.
 		h, isHeartbeat := b.(raft.Heartbeat)
 		if !isHeartbeat || c.verdict == undecided && len(c.held) == 0 {
-			if c.verdict == undecided && len(c.held) < maxHeld {
+			if c.verdict == undecided && len(c.held) < cmp.Or(s.cfg.Sizes.HeldMessages, maxHeld) {
 				c.held = append(c.held, a)
 			}
 			return

@@ -99,7 +99,7 @@ func (s *Server) runDuties(now time.Duration) {
 		}
 		d.viewCurrent = true
 		d.nextFullReconcile = now
-		d.timers = newTimers()
+		d.timers = newTimers(s.cfg.Sizes)
 		d.timers.start(now, s.machine.View.KV.Timers())
 		if s.cfg.History.Disabled && s.machine.View.History.Recording() {
 			s.warn(now, "history: enabled = false does not stop the history, because the cluster has already started recording")

@@ -120,7 +120,7 @@ func New(now time.Duration, cfg Config, stored raft.Stored, snapshot *state.View
 		divergence:  divergence{reports: map[raft.NodeID]*CheckRequest{}},
 		coordinates: coordinateBuffer{pending: map[string]coordinate.Coordinate{}},
 	}
-	s.machine.Level = cfg.Level
+	s.machine.Level, s.machine.WakeBatch = cfg.Level, cfg.Sizes.WakeBatch
 	s.freshness.currentAt.Store(never)
 	if snapshot != nil {
 		s.machine.View = snapshot
@@ -323,7 +323,7 @@ func (s *Server) apply(now time.Duration, entries []raft.Entry) {
 		return
 	}
 	oldLevel := s.machine.View.Level
-	batch := entries[:min(len(entries), maxApplyBatch)]
+	batch := entries[:min(len(entries), cmp.Or(s.cfg.Sizes.ApplyBatch, maxApplyBatch))]
 	s.stopwatches.Apply.set(true)
 	results, notify, err := s.machine.Apply(s.stateEntries(batch))
 	s.stopwatches.Apply.set(false)

@@ -1,10 +1,12 @@
 package server
 
 import (
+	"cmp"
 	"container/heap"
 	"math"
 	"time"
 
+	"praetor/internal/lib/sizes"
 	"praetor/internal/state"
 	"praetor/kv"
 )
@@ -38,7 +40,9 @@ type timers struct {
 	heap      timerHeap
 	bySession map[string]*timer // session ID -> its timer
 	expiring  []*timer          // expiry proposed but not yet applied, in log order
-	sweepSize int               // heap size that triggers the next sweep
+	sweepSize int               // heap size that triggers the next sweep, if above minSweep
+
+	maxBatch, minSweep int // see maxExpiryBatch and minSweepSize
 }
 
 // A timer is a kv.Timer that is running on this leader.
@@ -56,7 +60,12 @@ const maxExpiryBatch = 256
 // minSweepSize is the smallest heap size that triggers a sweep.
 const minSweepSize = 1024
 
-func newTimers() timers { return timers{bySession: map[string]*timer{}, sweepSize: minSweepSize} }
+func newTimers(z sizes.Overrides) timers {
+	return timers{
+		bySession: map[string]*timer{},
+		maxBatch:  cmp.Or(z.ExpiryBatch, maxExpiryBatch), minSweep: cmp.Or(z.TimerSweep, minSweepSize),
+	}
+}
 
 // start starts or restarts the given timers.
 func (ts *timers) start(now time.Duration, started []kv.Timer) {
@@ -101,7 +110,7 @@ func (ts *timers) deadline() time.Duration {
 // popExpired removes due timers from the heap and returns up to maxExpiryBatch of them,
 // skipping any that have already ended for another reason.
 func (ts *timers) popExpired(now time.Duration, state *kv.State) (expired []*timer) {
-	for len(expired) < maxExpiryBatch && ts.deadline() <= now {
+	for len(expired) < ts.maxBatch && ts.deadline() <= now {
 		if t := heap.Pop(&ts.heap).(*timer); state.Running(t.Timer) {
 			expired = append(expired, t)
 		} else {
@@ -126,7 +135,7 @@ func (ts *timers) sweep(state *kv.State) {
 		ts.forget(ts.expiring[0])
 		ts.expiring = ts.expiring[1:]
 	}
-	if len(ts.heap) < ts.sweepSize {
+	if len(ts.heap) < max(ts.minSweep, ts.sweepSize) {
 		return
 	}
 	var kept timerHeap
@@ -139,7 +148,7 @@ func (ts *timers) sweep(state *kv.State) {
 		}
 	}
 	heap.Init(&kept)
-	ts.heap, ts.sweepSize = kept, max(minSweepSize, 2*len(kept))
+	ts.heap, ts.sweepSize = kept, 2*len(kept)
 }
 
 // expireTimers proposes the expiry of all due timers. This server must be the leader,

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"praetor/internal/dev/testdepth"
+	"praetor/internal/lib/sizes"
 	"praetor/kv"
 )
 
@@ -16,7 +17,7 @@ import (
 // in a map and scans all of them at every step.
 func TestTimersMatchReferenceModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 3))
-	ts, deadlines := newTimers(), map[string]time.Duration{}
+	ts, deadlines := newTimers(sizes.Overrides{}), map[string]time.Duration{}
 	state, now := kv.New(), time.Duration(0)
 	for index := uint64(1); index < testdepth.Pick[uint64](1000, 5000, 20_000); index++ {
 		now += time.Duration(rng.IntN(50)) * time.Millisecond
@@ -75,7 +76,7 @@ func applyKVCommand(t *testing.T, s *kv.State, index uint64, c kv.Command, onSta
 // BenchmarkRenewal measures the leader's cost of renewing one of 50,000 sessions.
 func BenchmarkRenewal(b *testing.B) {
 	const sessions = 50_000
-	ts, started := newTimers(), make([]kv.Timer, sessions)
+	ts, started := newTimers(sizes.Overrides{}), make([]kv.Timer, sessions)
 	for i := range started {
 		started[i] = kv.Timer{Session: fmt.Sprint("s", i), Index: uint64(i), After: 10 * time.Second}
 	}

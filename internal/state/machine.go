@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -17,6 +18,7 @@ type Machine struct {
 	View         *View
 	Level        Level // highest command level that the machine understands
 	LoadedBackup LoadedBackup
+	WakeBatch    int // if not 0, replaces WakeBatchSize
 
 	// These fields accumulate the effects of Apply until the caller consumes and resets
 	// them.
@@ -286,7 +288,7 @@ func (m *Machine) notify() {
 	for _, txn := range m.batch.committed {
 		if kvTxn, ok := txn.(*kv.Txn); !ok {
 			txn.Notify()
-		} else if !kvTxn.NotifySome(WakeBatchSize) {
+		} else if !kvTxn.NotifySome(cmp.Or(m.WakeBatch, WakeBatchSize)) {
 			m.PendingWakeups = append(m.PendingWakeups, kvTxn)
 		}
 	}
@@ -295,7 +297,7 @@ func (m *Machine) notify() {
 // WakeSome wakes the waiters on up to WakeBatchSize deleted keys from PendingWakeups,
 // which must not be empty.
 func (m *Machine) WakeSome() {
-	if m.PendingWakeups[0].NotifySome(WakeBatchSize) {
+	if m.PendingWakeups[0].NotifySome(cmp.Or(m.WakeBatch, WakeBatchSize)) {
 		m.PendingWakeups = m.PendingWakeups[1:]
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"praetor/internal/lib/cache"
 	"praetor/internal/lib/coalesce"
 	"praetor/internal/lib/entropy"
+	"praetor/internal/lib/sizes"
 )
 
 // Config holds the reloadable settings of a Cache.
@@ -53,9 +54,10 @@ type CacheOptions struct {
 // every request.
 type Cache struct {
 	CacheOptions
-	ctx     context.Context // ends the background work
-	cfg     atomic.Pointer[Config]
-	limiter limiter
+	ctx      context.Context // ends the background work
+	cfg      atomic.Pointer[Config]
+	limiter  limiter
+	maxWhole int // see largeAnswer
 
 	answers     *cache.Cache[Subject, Answer]
 	shared      coalesce.Group[Subject, Answer]
@@ -83,7 +85,9 @@ var errWatchFailing = errors.New("the blocking query for a cached result is fail
 // NewCache returns a Cache whose background work runs until ctx is canceled.
 func NewCache(ctx context.Context, cfg Config, opts CacheOptions) *Cache {
 	c := &Cache{CacheOptions: opts, ctx: ctx, refetches: make(chan struct{}, maxRefetches)}
-	c.answers = cache.New[Subject, Answer](ctx, cacheLimits, opts.Rand.Duration)
+	z, limits := sizes.From(ctx), cacheLimits
+	c.maxWhole, limits.Entries = cmp.Or(z.LargeAnswer, largeAnswer), cmp.Or(z.CachedAnswers, limits.Entries)
+	c.answers = cache.New[Subject, Answer](ctx, limits, opts.Rand.Duration)
 	c.answers.ServersLostAt = opts.ServersLostAt
 	c.Configure(cfg)
 	return c
@@ -116,7 +120,7 @@ func (c *Cache) Lookup(ctx context.Context, r Request) (Answer, error) {
 	}
 	r.cacheable, r.Watch = true, cfg.UseCache && (r.Kind == Service || r.Kind == Node)
 	last, known := c.lastKnown(r)
-	if cfg.UseCache || r.Datacenter != c.Datacenter || len(last.Value.allInstances()) <= largeAnswer || last.Age > wholeMaxAge {
+	if cfg.UseCache || r.Datacenter != c.Datacenter || len(last.Value.allInstances()) <= c.maxWhole || last.Age > wholeMaxAge {
 		r = r.whole()
 	}
 	switch {
@@ -223,7 +227,7 @@ func (c *Cache) store(ctx context.Context, r Request, a Answer, sent time.Time) 
 			return Answer{}, errors.New("a failover datacenter did not respond")
 		}
 	}
-	if len(a.allInstances()) > largeAnswer && local && !c.cfg.Load().UseCache { // later lookups are sampled
+	if len(a.allInstances()) > c.maxWhole && local && !c.cfg.Load().UseCache { // later lookups are sampled
 		a = a.indexed()
 	}
 	var w *cache.Watch[Answer]

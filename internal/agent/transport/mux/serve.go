@@ -1,6 +1,7 @@
 package mux
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -11,6 +12,7 @@ import (
 
 	"praetor/internal/lib/pace"
 	"praetor/internal/lib/panics"
+	"praetor/internal/lib/sizes"
 	"praetor/internal/lib/stack"
 	"praetor/internal/state"
 )
@@ -28,6 +30,7 @@ const maxInFlight = 16384
 func Serve(ctx context.Context, conn net.Conn, h http.Handler, lane *pace.Lane, draining <-chan struct{}, log *slog.Logger) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	s := &serverConn{ctx: ctx, handler: h, log: log, remote: conn.RemoteAddr().String(), queue: make(chan []byte, queueLength)}
+	s.maxRead = cmp.Or(sizes.From(ctx).MuxRead, MaxRead)
 	stop := context.AfterFunc(ctx, func() { conn.Close() }) // stops writeLoop and receive
 	defer stop()
 	s.running.Go(func() { cancel(writeLoop(conn, s.queue, ctx.Done())) })
@@ -52,6 +55,7 @@ type serverConn struct {
 	log     *slog.Logger
 	remote  string      // the client's address
 	queue   chan []byte // frames
+	maxRead int         // see MaxRead
 
 	running  sync.WaitGroup
 	inFlight atomic.Int64
@@ -101,7 +105,7 @@ func rejectBusy(w http.ResponseWriter, _ *http.Request) {
 func (s *serverConn) handle(id uint64, req *http.Request, h http.Handler) {
 	w := &responseWriter{header: http.Header{}, frame: beginFrame(make([]byte, 0, 512), id), limit: MaxResponse}
 	if req.Method == http.MethodGet || req.Method == http.MethodHead {
-		w.limit = MaxRead
+		w.limit = s.maxRead
 	}
 	var err error
 	defer func() {
