@@ -11,7 +11,7 @@ func TestReleasedNameSelectsRenamedBug(t *testing.T) {
 	if len(got) != 1 || got[0].Name != "snapshot-chunk-written-twice" {
 		t.Fatalf("-only selects %v, want snapshot-chunk-written-twice", got)
 	}
-	want := `planted == "snapshot-chunk-written-twice" || planted == "takes-a-part-twice"`
+	want := `planted("snapshot-chunk-written-twice") || planted("takes-a-part-twice")`
 	if expr := got[0].enabledExpr(); expr != want {
 		t.Errorf("the bug is enabled by %s, want %s", expr, want)
 	}

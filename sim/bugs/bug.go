@@ -18,7 +18,7 @@ type Bug struct {
 	Rule    string // the guarantee that the bug breaks
 	Section string // the section of a paper or of the docs that states the guarantee
 	Checker string // name of the invariant that should detect it
-	Scope   string // area to search: raft, swim, kv, catalog, locks, datacenters, access, long, stores, routine, disk, sim, or agent; "" means all
+	Scope   string // area to search: raft, swim, kv, catalog, locks, datacenters, access, long, stores, routine, disk, sim, agent, or tests; "" means all
 	Rare    string // if set, why a short search may miss the bug
 	Story   string // if set, a scenario in which Checker is the first to detect the bug
 	Edits   []Edit
@@ -38,7 +38,7 @@ var files embed.FS
 
 // scopes lists the valid values of Bug.Scope. See searchFocus for the scopes that are
 // not also values of the search's -only flag.
-var scopes = []string{"raft", "disk", "swim", "kv", "catalog", "locks", "datacenters", "access", "long", "stores", "routine", "sim", agentScope}
+var scopes = []string{"raft", "disk", "swim", "kv", "catalog", "locks", "datacenters", "access", "long", "stores", "routine", "sim", agentScope, testsScope}
 
 // All returns the built-in bugs, sorted by scope and then by name.
 func All() ([]Bug, error) { return In(files) }

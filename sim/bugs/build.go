@@ -19,8 +19,6 @@ type builder struct {
 	root    string       // module root
 	dir     string       // temporary directory for build output
 	cpuTime atomic.Int64 // total CPU time of the programs run, in nanoseconds
-
-	agentTests bool // build and run the fault tests of whole agents instead of the simulator
 }
 
 // newBuilder locates the current module and creates a temporary directory.
@@ -52,9 +50,6 @@ func (b *builder) read(file string) ([]byte, error) {
 
 // build builds a simulator in which the given files replace the project's.
 func (b *builder) build(ctx context.Context, name string, files map[string]string) (program, error) {
-	if b.agentTests {
-		return b.buildTo(ctx, filepath.Join(b.dir, name), files, faultTests)
-	}
 	return b.buildTo(ctx, filepath.Join(b.dir, name), files, nativeTarget)
 }
 
@@ -70,24 +65,28 @@ var nativeTarget = target{pkg: "./cmd/sim"}
 
 // buildTo is like build, but takes the output path and the target.
 func (b *builder) buildTo(ctx context.Context, file string, files map[string]string, t target) (program, error) {
-	p := program{file: file}
 	overlay, err := writeOverlay(b.dir, b.root, files)
 	if err != nil {
-		return p, err
+		return program{}, err
 	}
+	return program{file: file}, b.compile(ctx, file, overlay, t)
+}
+
+// compile builds a target with an overlay from writeOverlay.
+func (b *builder) compile(ctx context.Context, file, overlay string, t target) error {
 	args := []string{"build"}
 	if t.test {
 		args = []string{"test", "-c", "-vet=off"}
 	}
-	cmd := exec.CommandContext(ctx, "go", append(args, "-overlay", overlay, "-o", p.file, t.pkg)...)
+	cmd := exec.CommandContext(ctx, "go", append(args, "-overlay", overlay, "-o", file, t.pkg)...)
 	cmd.Dir, cmd.Env = b.root, append(os.Environ(), t.env...)
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return p, fmt.Errorf("bugs: build: %w\n%s", err, out)
+		return fmt.Errorf("bugs: build: %w\n%s", err, out)
 	}
-	return p, nil
+	return nil
 }
 
-// A program is a simulator binary and the name of the bug to enable, or "".
+// A program is a binary and the bugs to enable in it, as a value for Switch.
 type program struct{ file, bug string }
 
 // runTimeout limits one search. Only a bug that sends the simulator into an endless
@@ -166,9 +165,6 @@ func (r *searchResult) firstFailure() *failure {
 
 // search runs random scenarios until one fails.
 func (b *builder) search(ctx context.Context, p program, scope string, from, seeds uint64) (searchResult, error) {
-	if b.agentTests {
-		return b.searchAgents(ctx, p, from, seeds)
-	}
 	args := []string{"search", "-json", "-from", fmt.Sprint(from), "-seeds", fmt.Sprint(seeds)}
 	if only := searchFocus(scope); only != "" {
 		args = append(args, "-only", only)

@@ -58,18 +58,28 @@ func (c Command) Run(ctx context.Context, args []string) error {
 	if len(selected) == 0 {
 		return fmt.Errorf("bugs: no bug or scope matches %q", *only)
 	}
+	scope, err := groupScope(selected)
+	if err != nil {
+		return err
+	}
+	if scope != "" && (*shrink || *replay || *save) {
+		return fmt.Errorf("bugs: -shrink, -replay and -record need the simulator's bugs, not those with the scope %s", scope)
+	}
 	if *shrink {
 		return c.shrink(ctx, selected, *seeds, time.Duration(*seconds*float64(time.Second)), *asJSON)
 	}
 	m := Matrix{Limit: *seeds}
 	var r *recordRun
-	if *replay || *save {
+	switch {
+	case scope != "":
+		m, err = c.searchInGroups(ctx, selected, scope, *seeds, *asJSON)
+	case *replay || *save:
 		r = &recordRun{
 			Command: c, replayer: replayer{limit: *seeds, replay: *replay, keepScore: *save},
 			dir: *dir, all: all, selected: selected, skipScenarios: !*scenarios, save: *save, quiet: *asJSON,
 		}
 		m, err = r.run(ctx)
-	} else {
+	default:
 		err = c.fillMatrix(ctx, selected, &m, bugTester{skipScenarios: !*scenarios, stopAtFirst: *strict}, *asJSON)
 	}
 	if err != nil {
@@ -155,10 +165,6 @@ func (c Command) fillMatrix(ctx context.Context, all []Bug, m *Matrix, tester bu
 	}
 	defer bld.close()
 	tester.builder = bld
-	if bld.agentTests, err = areAgentBugs(all); err != nil {
-		return err
-	}
-	tester.skipScenarios = tester.skipScenarios || bld.agentTests
 	c.progress("testing the code without a bug")
 	if err := tester.prepare(ctx, all); err != nil {
 		return err

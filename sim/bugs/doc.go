@@ -36,10 +36,16 @@
 //	go run ./cmd/sim bugs -dir sim/bugs/blind -seeds 300 -scenarios=false
 //
 // Bugs with the scope "agent" are in code that the simulator does not run. For them,
-// the search uses the random fault tests of whole agents in internal/faulttest. These
-// bugs are in the agents directory, and docs/how-it-is-built.md reports their score:
+// the search uses the random fault tests of whole agents in internal/faulttest. Bugs with
+// the scope "tests" first face the tests of every package that contains them, and the
+// simulator's first 100 seeds and its scenarios. In both cases, -seeds is the number of
+// seeds for the fault tests:
 //
-//	go run ./cmd/sim bugs -dir sim/bugs/agents -seeds 200
+//	go run ./cmd/sim bugs -dir sim/bugs/agents -seeds 32
+//
+// These tests are slow, so each runs once with all surviving bugs enabled, and a failure
+// is bisected until one bug causes it alone. Bugs can mask each other, so the score is a
+// lower bound. To try a survivor by itself, use -only.
 //
 // Some invariants check end-to-end results, so under random faults a lower-level
 // invariant detects a bug first. A bug that is meant for an end-to-end invariant

@@ -1,6 +1,7 @@
 package bugs
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -40,7 +41,7 @@ type Matrix struct {
 func (m Matrix) killed() (n int, median uint64) {
 	var seeds []uint64
 	for _, k := range m.Kills {
-		if k.Seeds > 0 {
+		if k.Seeds > 0 || k.Bug.Scope == testsScope && k.Scenario != "" {
 			seeds = append(seeds, k.Seeds)
 		}
 	}
@@ -64,6 +65,9 @@ func (m Matrix) survivors() (names []string) {
 // Summary returns the summary line: "killed K of N, median M seeds".
 func (m Matrix) Summary() string {
 	n, median := m.killed()
+	if len(m.Kills) > 0 && m.Kills[0].Bug.Scope == testsScope {
+		return fmt.Sprintf("killed %d of %d", n, len(m.Kills))
+	}
 	return fmt.Sprintf("killed %d of %d, median %d seeds", n, len(m.Kills), median)
 }
 
@@ -71,6 +75,9 @@ const tableHeader = "bug                               section                  
 
 // text returns the bug's row in the text table.
 func (k Kill) text() string {
+	if k.Bug.Scope == testsScope {
+		return fmt.Sprintf("%-50s %s\n", k.Bug.Name, strings.TrimSpace(cmp.Or(k.Scenario, "nothing")+"  "+k.ScenarioRule))
+	}
 	seeds, virtual, caughtBy := "-", fmt.Sprintf("%.0f", k.Virtual), "nothing"
 	if k.Virtual == 0 && k.Bug.Scope != agentScope {
 		caughtBy = "not searched"
@@ -110,7 +117,7 @@ func (m Matrix) bugsByInvariant() map[string][]string {
 		if k.Seeds > 0 {
 			caught[k.Rule] = append(caught[k.Rule], k.Bug.Name)
 		}
-		if k.Scenario != "" && (k.Seeds == 0 || k.ScenarioRule != k.Rule) {
+		if k.ScenarioRule != "" && (k.Seeds == 0 || k.ScenarioRule != k.Rule) {
 			caught[k.ScenarioRule] = append(caught[k.ScenarioRule], k.Bug.Name)
 		}
 		for _, d := range k.detections {
@@ -125,8 +132,10 @@ func (m Matrix) bugsByInvariant() map[string][]string {
 // Checkers lists each invariant with the bugs that it caught.
 func (m Matrix) Checkers() string {
 	var b strings.Builder
-	b.WriteString("\ninvariant: bugs caught\n")
 	caught := m.bugsByInvariant()
+	if len(caught) > 0 {
+		b.WriteString("\ninvariant: bugs caught\n")
+	}
 	for _, rule := range slices.Sorted(maps.Keys(caught)) {
 		fmt.Fprintf(&b, "%s: %s\n", rule, strings.Join(caught[rule], ", "))
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // Switch is the environment variable that selects the bug to enable in a merged
-// simulator.
+// simulator. It may list several, separated by commas.
 const Switch = "PRAETOR_PLANTED"
 
 // merge combines many bugs into one simulator, which saves a build per bug (mutant
@@ -21,7 +21,7 @@ const Switch = "PRAETOR_PLANTED"
 // calls the copy if that bug is enabled:
 //
 //	func (l *leadership) ready(log *log) bool {
-//		if planted == "reads-too-early" {
+//		if planted("reads-too-early") {
 //			return l.ready_bug7(log)
 //		}
 //		...
@@ -30,33 +30,15 @@ const Switch = "PRAETOR_PLANTED"
 // per package that declares the switch. It also returns the bugs that cannot be merged
 // because they change more than function bodies.
 func merge(all []Bug, read func(file string) ([]byte, error)) (files map[string]string, unmerged []Bug, err error) {
-	m := merger{read: read, sources: map[string]*source{}}
-	for i, b := range all {
-		ok, err := m.add(i, b)
-		if err != nil {
-			return nil, nil, err
-		}
-		if !ok {
-			unmerged = append(unmerged, b)
-		}
-	}
-	files = map[string]string{}
-	for file, s := range m.sources {
-		if len(s.changes) == 0 {
-			continue
-		}
-		files[file] = s.merged()
-		dir := path.Dir(file)
-		files[dir+"/planted_bug.go"] = fmt.Sprintf("package %s\n\nimport \"os\"\n\nvar planted = os.Getenv(%q)\n", s.pkg, Switch)
-	}
-	return files, unmerged, nil
+	m, unmerged, err := mergeAll(all, read)
+	return m.files(), unmerged, err
 }
 
 // enabledExpr returns the Go expression that is true if Switch selects the bug.
 func (b Bug) enabledExpr() string {
 	var tests []string
 	for _, name := range b.names() {
-		tests = append(tests, fmt.Sprintf("planted == %q", name))
+		tests = append(tests, fmt.Sprintf("planted(%q)", name))
 	}
 	return strings.Join(tests, " || ")
 }
@@ -64,6 +46,48 @@ func (b Bug) enabledExpr() string {
 type merger struct {
 	read    func(file string) ([]byte, error)
 	sources map[string]*source
+	changed map[string][]string // the functions that each merged bug changes
+}
+
+// mergeAll adds the bugs to a new merger, and returns those that cannot be merged.
+func mergeAll(all []Bug, read func(file string) ([]byte, error)) (m *merger, unmerged []Bug, err error) {
+	m = &merger{read: read, sources: map[string]*source{}, changed: map[string][]string{}}
+	for i, b := range all {
+		ok, err := m.add(i, b)
+		if err != nil {
+			return m, nil, err
+		}
+		if !ok {
+			unmerged = append(unmerged, b)
+		}
+	}
+	return m, unmerged, nil
+}
+
+// switchFile is the file that declares the switch in a package.
+const switchFile = `package %s
+
+import (
+	"os"
+	"slices"
+	"strings"
+)
+
+var plantedBugs = strings.Split(os.Getenv(%q), ",")
+
+func planted(name string) bool { return slices.Contains(plantedBugs, name) }
+`
+
+// files returns the changed files, and the declaration of the switch for each package.
+func (m *merger) files() map[string]string {
+	files := map[string]string{}
+	for file, s := range m.sources {
+		if s != nil && len(s.changes) > 0 {
+			files[file] = s.merged()
+			files[path.Dir(file)+"/planted_bug.go"] = fmt.Sprintf(switchFile, s.pkg, Switch)
+		}
+	}
+	return files
 }
 
 // A source is a parsed file and the changes that the bugs make to it.
@@ -96,6 +120,7 @@ func (m *merger) add(number int, b Bug) (bool, error) {
 		return false, err
 	}
 	pending := map[*source][]change{}
+	var changed []string
 	for file, text := range planted {
 		s, err := m.source(file)
 		if err != nil {
@@ -115,6 +140,7 @@ func (m *merger) add(number int, b Bug) (bool, error) {
 			if !ok || f.signature(s) != plantedFunc.signature(plantedSrc) {
 				return false, nil
 			}
+			changed = append(changed, file+" "+name)
 			pending[s] = append(pending[s],
 				change{f.bodyStart, fmt.Sprintf("\n\tif %s {\n\t\t%s\n\t}\n", b.enabledExpr(), call)},
 				change{len(s.text), "\n" + plantedSrc.text[plantedFunc.start:plantedFunc.nameEnd] + suffix + plantedSrc.text[plantedFunc.nameEnd:plantedFunc.end] + "\n"})
@@ -123,6 +149,7 @@ func (m *merger) add(number int, b Bug) (bool, error) {
 	for s, changes := range pending {
 		s.changes = append(s.changes, changes...)
 	}
+	m.changed[b.Name] = changed
 	return true, nil
 }
 

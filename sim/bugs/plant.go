@@ -42,9 +42,13 @@ func occurrences(text, lines string) (n int) {
 	}
 }
 
-// writeOverlay writes the planted files and an overlay file for "go build -overlay" to
-// dir. It returns the overlay file's path.
+// writeOverlay writes the planted files and an overlay file for "go build -overlay" to a
+// new directory in dir. It returns the overlay file's path.
 func writeOverlay(dir, root string, planted map[string]string) (string, error) {
+	dir, err := os.MkdirTemp(dir, "overlay")
+	if err != nil {
+		return "", fmt.Errorf("bugs: write the overlay: %w", err)
+	}
 	overlay := struct{ Replace map[string]string }{map[string]string{}}
 	for file, text := range planted {
 		to := filepath.Join(dir, strings.ReplaceAll(file, "/", "_"))

@@ -34,6 +34,16 @@ func (t trial) String() string {
 	return fmt.Sprint("seed ", t.seed)
 }
 
+// parseTrial is the inverse of String. It returns false if the seed is malformed.
+func parseTrial(text string) (t trial, ok bool) {
+	digits, isSeed := strings.CutPrefix(text, "seed ")
+	if !isSeed {
+		return trial{scenario: text}, true
+	}
+	seed, err := strconv.ParseUint(digits, 10, 64)
+	return trial{seed: seed}, err == nil && seed > 0
+}
+
 // scored reports whether a detection in this trial counts toward the score.
 func (t trial) scored() bool { return t.scenario == "" && t.seed <= scoredSeeds }
 
@@ -76,13 +86,11 @@ func readRecord(file string, all []Bug) (record, error) {
 		if len(fields) != 3 || fields[1] == "" {
 			return nil, fmt.Errorf("bugs: %s:%d: want a bug, a run and an invariant, separated by tabs", file, i+1)
 		}
-		name, d := fields[0], detection{trial{scenario: fields[1]}, fields[2]}
-		if digits, ok := strings.CutPrefix(d.scenario, "seed "); ok {
-			if d.seed, err = strconv.ParseUint(digits, 10, 64); err != nil || d.seed == 0 {
-				return nil, fmt.Errorf("bugs: %s:%d: seed %q is not a positive number", file, i+1, digits)
-			}
-			d.scenario = ""
+		t, ok := parseTrial(fields[1])
+		if !ok {
+			return nil, fmt.Errorf("bugs: %s:%d: %q does not name a positive seed", file, i+1, fields[1])
 		}
+		name, d := fields[0], detection{t, fields[2]}
 		if d.scenario == "-" {
 			r[name] = nil
 		} else {

@@ -76,17 +76,14 @@ func (r *recordRun) run(ctx context.Context) (Matrix, error) {
 }
 
 // prepare builds the simulators and connects the replayer to them.
-func (r *recordRun) prepare(ctx context.Context, bld *builder) (err error) {
-	if bld.agentTests, err = areAgentBugs(r.selected); err != nil {
-		return err
-	}
+func (r *recordRun) prepare(ctx context.Context, bld *builder) error {
 	runner := &trialRunner{tester: &bugTester{builder: bld}, programs: map[string]program{}}
 	// Merging all bugs, whatever is selected, lets every use share one cached build.
 	if err := runner.tester.buildPrograms(ctx, r.all); err != nil {
 		return err
 	}
 	r.try = func(b Bug, t trial) (string, error) { return runner.try(ctx, b, t) }
-	if r.skipScenarios || bld.agentTests {
+	if r.skipScenarios {
 		return nil
 	}
 	names, err := bld.listScenarios(ctx, runner.tester.clean)

@@ -43,7 +43,7 @@ func (t *bugTester) prepare(ctx context.Context, all []Bug) (err error) {
 	}
 	done := map[string]bool{}
 	for _, b := range all {
-		if only := searchFocus(b.Scope); !done[only] && !t.agentTests { // agent seeds are slow, and CI runs them anyway
+		if only := searchFocus(b.Scope); !done[only] {
 			done[only] = true
 			if err := t.checkClean(ctx, b.Scope, 1, cleanSeeds); err != nil {
 				return err

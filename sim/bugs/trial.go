@@ -11,7 +11,7 @@ import (
 type trialRunner struct {
 	tester *bugTester
 
-	mu       sync.Mutex         // held during a build, because builds share their overlay files
+	mu       sync.Mutex         // held during a build, so that each bug is built once
 	programs map[string]program // by bug
 
 	controls sync.Map // from controlKey to bool: whether the trial passes without a bug
@@ -35,14 +35,14 @@ func (r *trialRunner) try(ctx context.Context, b Bug, t trial) (string, error) {
 		err := r.tester.runStory(ctx, p, &k)
 		return k.ScenarioRule, err
 	}
-	invariant, err := r.play(ctx, p, b.Scope, t)
+	invariant, err := r.tester.play(ctx, p, b.Scope, t)
 	if err != nil || invariant == "" {
 		return "", err
 	}
 	key := controlKey{searchFocus(b.Scope), t}
 	passes, ok := r.controls.Load(key)
 	if !ok {
-		violated, err := r.play(ctx, r.tester.clean, b.Scope, t)
+		violated, err := r.tester.play(ctx, r.tester.clean, b.Scope, t)
 		if err != nil {
 			return "", err
 		}
@@ -70,12 +70,12 @@ func (r *trialRunner) programWith(ctx context.Context, b Bug) (program, error) {
 }
 
 // play runs a trial and returns the invariant that it violates, or "".
-func (r *trialRunner) play(ctx context.Context, p program, scope string, t trial) (invariant string, err error) {
+func (b *builder) play(ctx context.Context, p program, scope string, t trial) (invariant string, err error) {
 	if t.scenario != "" {
-		invariant, err = r.tester.runScenario(ctx, p, t.scenario, 1)
+		invariant, err = b.runScenario(ctx, p, t.scenario, 1)
 	} else {
 		var result searchResult
-		result, err = r.tester.search(ctx, p, scope, t.seed, 1)
+		result, err = b.search(ctx, p, scope, t.seed, 1)
 		// A failure without a seed is a verdict on a whole search, which one run cannot support.
 		if failed := result.firstFailure(); failed != nil && failed.Seed == t.seed {
 			invariant = failed.Rule
