@@ -201,13 +201,18 @@ func randomQueryCommand(rng *rand.Rand) Command {
 	return Command{Op: op, Query: q}
 }
 
+// metaValues includes values that differ only beyond the part that is indexed.
+var metaValues = []string{"x", indexedPart, indexedPart + "1", indexedPart + "2"}
+
+var indexedPart = strings.Repeat("x", maxIndexedMeta)
+
 func randomRegistration(rng *rand.Rand) Registration {
 	r := Registration{
 		Node:           Node{Node: pick(rng, nodeNames), ID: pick(rng, nodeIDs), Address: pick(rng, addresses)},
 		SkipNodeUpdate: rng.IntN(4) == 0,
 	}
 	if rng.IntN(4) == 0 {
-		r.Node.Meta = map[string]string{"k": pick(rng, tagNames)}
+		r.Node.Meta = map[string]string{"k": pick(rng, metaValues)}
 	}
 	if rng.IntN(2) == 0 {
 		r.Service = &Service{ID: pick(rng, serviceIDs), Service: pick(rng, serviceNames), Port: rng.IntN(2),

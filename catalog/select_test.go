@@ -42,7 +42,7 @@ func where[T any](list []T, keep func(T) bool) (kept []T) {
 
 func TestIndexedReadsMatchScan(t *testing.T) {
 	rng := rand.New(rand.NewPCG(4, 4))
-	s := New()
+	s, beyondIndex := New(), 0
 	for index := uint64(1); index < 1500; index++ {
 		txn := s.Txn()
 		txn.Apply(index, randomCommand(rng, index))
@@ -54,7 +54,7 @@ func TestIndexedReadsMatchScan(t *testing.T) {
 			f.Tags = append(f.Tags, strings.ToUpper(pick(rng, tagNames)))
 		}
 		if rng.IntN(3) == 0 {
-			f.NodeMeta = []MetaEntry{{"k", pick(rng, tagNames)}}
+			f.NodeMeta = []MetaEntry{{"k", pick(rng, metaValues)}}
 		}
 		check := func(read string, got, want any) {
 			if fmt.Sprint(got) != fmt.Sprint(want) { // compares the rows' addresses
@@ -79,6 +79,9 @@ func TestIndexedReadsMatchScan(t *testing.T) {
 
 		nodes, _ := s.NodesWithMeta(f.NodeMeta, nil)
 		check("NodesWithMeta", nodes, where(values(s.nodes, ""), func(n *Node) bool { return n.HasMeta(f.NodeMeta) }))
+		if _, indexed := s.rarestMeta(f.NodeMeta); len(f.NodeMeta) > 0 && indexed > len(nodes) {
+			beyondIndex++
+		}
 
 		status := pick(rng, []string{AnyState, Passing, Critical})
 		checks, _ := s.ChecksWithMeta(status, f.NodeMeta, nil)
@@ -89,6 +92,40 @@ func TestIndexedReadsMatchScan(t *testing.T) {
 
 		at := where(all, func(i Instance) bool { return i.Service.Address == "10.0.0.2" })
 		check("InstancesByAddress", len(slices.Collect(s.InstancesByAddress(netip.MustParseAddr("10.0.0.2")))), len(at))
+	}
+	if beyondIndex == 0 {
+		t.Error("no read had to tell apart metadata values that the index considers equal")
+	}
+}
+
+// A sample is drawn if matches are common, and taken from a scan if they are rare.
+func TestSampleMatchesFilteredList(t *testing.T) {
+	rng := rand.New(rand.NewPCG(5, 5))
+	all, _ := newLargeService(20*scanRatio, Passing).Select("web", Filter{}, nil)
+	scans, draws := 0, 0
+	for range 300 {
+		matches, limit, visits := map[*Service]bool{}, 1+rng.IntN(8), 0
+		for range rng.IntN(1 << rng.IntN(10)) {
+			matches[pick(rng, all).Service] = true
+		}
+		c, total := candidates{size: len(all), list: all}, len(matches)
+		got := c.sample(func(i Instance) bool { visits++; return matches[i.Service] }, limit, rng)
+		for _, i := range got.Instances {
+			delete(matches, i.Service)
+		}
+		want := min(limit, total)
+		if len(got.Instances) != want || total-len(matches) != want || got.Partial != (total > limit) && total != limit {
+			t.Fatalf("sample of %d from %d matches has %d instances, %d of them distinct matches; partial: %v",
+				limit, total, len(got.Instances), total-len(matches), got.Partial)
+		}
+		if visits > len(all) {
+			scans++
+		} else {
+			draws++
+		}
+	}
+	if min(scans, draws) < 20 {
+		t.Errorf("%d samples were scanned and %d drawn, want 20 of each", scans, draws)
 	}
 }
 

@@ -33,10 +33,13 @@ func (p *replicaPair) forEach(t *testing.T, f func(i int)) {
 func TestPrefixTombstoneMatchesPerKeyTombstones(t *testing.T) {
 	rng := rand.New(rand.NewPCG(12, 12))
 	p := replicaPair{New(), New()}
-	peak, total, compactions := 0, 0, 0
+	peak, total, compactions, nextFill := 0, 0, 0, uint64(200)
 	commands := testdepth.Pick(1200, 3600, 12_000)
 	for index := uint64(1); index <= uint64(commands); {
 		var batch []Command
+		if index >= nextFill {
+			batch, nextFill = fillPrefixTombstones(), index+400
+		}
 		for range 1 + rng.IntN(3) {
 			c := randomLockCommand(rng, index, p[0])
 			switch rng.IntN(20) {
@@ -96,7 +99,7 @@ func TestPrefixTombstoneMatchesPerKeyTombstones(t *testing.T) {
 			compactions++
 		}
 	}
-	if peak < 5 || total < commands/12 || compactions < commands/24 {
+	if peak != maxPrefixTombstones || total < commands/12 || compactions < commands/24 {
 		t.Errorf("insufficient coverage: peak of %d prefix tombstones, %d across all States, %d calls to Tidy", peak, total, compactions)
 	}
 }
@@ -121,23 +124,13 @@ func compareReplicas(t *testing.T, index uint64, p replicaPair, prefix string, s
 	}
 }
 
-// After maxPrefixTombstones large deletions, further ones leave per-key tombstones,
-// because every lookup visits each prefix tombstone.
-func TestPrefixTombstonesAreLimited(t *testing.T) {
-	p := replicaPair{New(), New()}
-	p.forEach(t, func(i int) {
-		txn, index := p[i].Txn(), uint64(0)
-		for n := range maxPrefixTombstones + 3 {
-			for _, op := range []Op{OpSet, OpDeleteTree} {
-				index++
-				txn.Apply(index, Command{Op: op, Key: fmt.Sprint("a/", n)})
-			}
-		}
-		p[i] = txn.Commit()
-	})
-	if n := len(p[0].deleted.prefixes); n != maxPrefixTombstones || p[0].Hash() != p[1].Hash() {
-		t.Errorf("got %d prefix tombstones, want %d; hashes equal: %v", n, maxPrefixTombstones, p[0].Hash() == p[1].Hash())
+// fillPrefixTombstones returns more tree deletions than can leave a prefix tombstone.
+func fillPrefixTombstones() (batch []Command) {
+	for n := range maxPrefixTombstones + 2 {
+		key := fmt.Sprintf("a/b/%02d", n)
+		batch = append(batch, Command{Op: OpSet, Key: key}, Command{Op: OpDeleteTree, Key: key})
 	}
+	return batch
 }
 
 // If every key of a prefix tombstone has been re-created, there is nothing to reap.

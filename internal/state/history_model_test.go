@@ -157,7 +157,7 @@ func checkBatching(t *testing.T, r *rand.Rand, log []Entry, views []*View) {
 
 func TestHistoryMatchesModel(t *testing.T) {
 	tight := history.Limits{Records: 4, StreamBytes: 900, TotalBytes: 3500, Age: 40 * time.Second}
-	reverts := 0
+	reverts, evictions := 0, map[string]bool{}
 	for seed := range uint64(16) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r, limits, unlimited := rand.New(rand.NewPCG(seed, 0)), HistoryLimits{tight, tight}, seed%2 == 0
@@ -175,6 +175,10 @@ func TestHistoryMatchesModel(t *testing.T) {
 				if health, keys := v.History.Bytes(); max(health, keys) > limits.Keys.TotalBytes {
 					t.Fatalf("index %d: the history has %d and %d bytes", v.Index, health, keys)
 				}
+				keys, _ := v.KeyHistory("", true, HistoryQuery{}, nil)
+				for _, lost := range keys.Truncated {
+					evictions[lost.Reason] = true
+				}
 				cmd = randomHistoryCommand(r, v)
 			}
 			if unlimited {
@@ -185,5 +189,8 @@ func TestHistoryMatchesModel(t *testing.T) {
 	}
 	if reverts < 400 {
 		t.Errorf("only %d reverts made changes", reverts)
+	}
+	if !evictions["count"] || !evictions["bytes"] || !evictions["age"] {
+		t.Errorf("versions were evicted by %v, want by every limit", evictions)
 	}
 }

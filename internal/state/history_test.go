@@ -69,6 +69,27 @@ func TestKeyHistory(t *testing.T) {
 	wantVersions(t, applyAt(t, v, 40, TrackCommand("a/j"), UntrackCommand("a/")), "a/k", "purge:a/k2")
 }
 
+func TestLastTruncationStandsForTheRest(t *testing.T) {
+	v := applyAt(t, NewMachine().View, 1, TrackCommand(""))
+	for n := 1; n <= maxTruncations+2; n++ {
+		key := fmt.Sprintf("k%03d", n)
+		v = applyAt(t, v, 1, putCommand(key, "x"), PurgeCommand(key, false))
+		h, _ := v.KeyHistory("", true, HistoryQuery{}, nil)
+		if len(h.Truncated) != min(n, maxTruncations) {
+			t.Fatalf("got %d truncations after %d purges", len(h.Truncated), n)
+		}
+		for i, got := range h.Truncated {
+			want := fmt.Sprintf("k%03d", n-i)
+			if i == maxTruncations-1 {
+				want = ""
+			}
+			if got.Subject != want {
+				t.Fatalf("after %d purges, truncation %d is of %q, want %q", n, i, got.Subject, want)
+			}
+		}
+	}
+}
+
 func TestServiceHistoryIncludesNodeEventsWhileItRanThere(t *testing.T) {
 	nodeCheck := func(status string) []byte {
 		return RegisterCommand(catalog.Registration{Node: nodeReg("n1").Node, Checks: checkReg("n1", "disk", "", status).Checks})

@@ -2,6 +2,7 @@ package state
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 
 	gocmp "github.com/google/go-cmp/cmp"
@@ -86,5 +87,16 @@ func TestMergeKeepsAndReportsDataUsedBySessions(t *testing.T) {
 	}
 	if _, report := restoreWithMerge(t, v, v); report != nil {
 		t.Errorf("restoring the current state reported %q, want no notes", report)
+	}
+}
+
+func TestNoteCountsTheNamesThatItOmits(t *testing.T) {
+	r := Report{}
+	for range maxNoteNames + 2 {
+		r.Add("k", "key kept")
+	}
+	want := "12 x key kept: " + strings.Repeat(`"k", `, maxNoteNames-1) + `"k" and 2 more`
+	if got := r.Notes()[0].String(); got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

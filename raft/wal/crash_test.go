@@ -231,7 +231,7 @@ func syncDirFault(k disk.OpKind) disk.FaultKind {
 // The log must match the model under random appends, conflicts, snapshots and
 // compactions, combined with process crashes, power failures and disk faults.
 func TestRandomHistoriesMatchModel(t *testing.T) {
-	total := disk.Stats{}
+	total, largestSnapshot, compacted := disk.Stats{}, 0, false
 	for seed := range testdepth.Pick[uint64](12, 36, 150) {
 		r := newRig(t, 512<<(seed%6)) // segments larger than 1024 bytes grow
 		rng := rand.New(rand.NewPCG(seed, 0))
@@ -246,6 +246,11 @@ func TestRandomHistoriesMatchModel(t *testing.T) {
 				r.disk.Crash(rng)
 			}
 		}
+		names, err := r.disk.List()
+		r.must(err)
+		isFirstSegment := func(name string) bool { return strings.HasPrefix(name, "log-0000000001-") }
+		compacted = compacted || !slices.ContainsFunc(names, isFirstSegment)
+		largestSnapshot = max(largestSnapshot, r.largestSnapshot)
 		s := r.disk.Stats()
 		for i := range s.Faults {
 			total.Faults[i] += s.Faults[i]
@@ -255,6 +260,9 @@ func TestRandomHistoriesMatchModel(t *testing.T) {
 	t.Logf("%+v", total)
 	if total.Lost*total.Torn*total.Kept*total.Faults[disk.EIO]*total.Faults[disk.Full]*total.Faults[disk.FailedSync] == 0 {
 		t.Error("at least one kind of fault was never injected")
+	}
+	if !compacted || largestSnapshot <= wal.BlockSize {
+		t.Errorf("compacted: %v, largest snapshot: %d bytes; want true, several blocks", compacted, largestSnapshot)
 	}
 }
 

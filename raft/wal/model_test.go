@@ -23,8 +23,15 @@ func entries(from raft.Index, n int, term raft.Term) []raft.Entry {
 	return es
 }
 
-// snapshotBody returns the body of a test snapshot at index.
-func snapshotBody(index raft.Index) string { return fmt.Sprintf("state as of %d", index) }
+// snapshotBody returns the body of a test snapshot at index. Late in a long history, some
+// end within a byte of the end of their first or second block.
+func snapshotBody(index raft.Index) string {
+	body := fmt.Sprintf("state as of %d", index)
+	if n := int(index); n > 50 && n%7 == 0 {
+		return strings.Repeat(body, wal.BlockSize/4)[:(1+n%2)*wal.BlockSize+n%3-1]
+	}
+	return body
+}
 
 // model is a simple in-memory log that a WAL must match.
 type model struct {
@@ -143,6 +150,8 @@ type rig struct {
 	wal         *wal.WAL
 	model       model
 	segmentSize int64
+
+	largestSnapshot int // that checkSnapshot has read, in bytes
 }
 
 func newRig(t testing.TB, segmentSize int64) *rig {
@@ -191,8 +200,9 @@ func (r *rig) checkSnapshot() {
 	b, err := io.ReadAll(f)
 	r.must(err)
 	if !sameMeta(meta, want) || string(b) != snapshotBody(want.Index) {
-		r.t.Fatalf("snapshot %+v holds %q, want %+v", meta, b, want)
+		r.t.Fatalf("snapshot %+v holds %d bytes, %.40q, want %+v", meta, len(b), b, want)
 	}
+	r.largestSnapshot = max(r.largestSnapshot, len(b))
 }
 
 // The following methods update both the log and its model. They update the model first,

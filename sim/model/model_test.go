@@ -55,7 +55,7 @@ func (h *harness) save(write func(*bytes.Buffer) error) []byte {
 }
 
 func TestStoresMatchModel(t *testing.T) {
-	outcomes := map[Status]int{}
+	outcomes, reaped := map[Status]int{}, 0
 	seeds := testdepth.Pick(1, 4, 20)
 	for seed := range uint64(seeds) {
 		h := newHarness(t, seed)
@@ -63,7 +63,11 @@ func TestStoresMatchModel(t *testing.T) {
 		for n := 1; n <= 600; n++ {
 			c := Draw(h.rng, h.view)
 			h.requireNoProblem(CheckRoundTrip(c))
+			before := h.view
 			outcomes[OutcomeOf(h.apply(c.Encode())).Status]++
+			if c.Catalog != nil && c.Catalog.Op == catalog.OpReap {
+				reaped += before.Catalog.Tombstones() - h.view.Catalog.Tombstones()
+			}
 			// In every 100 commands, take a backup, restore it 20 commands later, and
 			// finally check a snapshot round trip.
 			switch n % 100 {
@@ -86,6 +90,44 @@ func TestStoresMatchModel(t *testing.T) {
 	}
 	if outcomes[Done] < 300*seeds || outcomes[Unmet] < 30*seeds || outcomes[Refused] < 30*seeds {
 		t.Errorf("outcome counts = %v, want enough of each status to test it", outcomes)
+	}
+	if reaped == 0 {
+		t.Error("no tombstone of the catalog was reaped")
+	}
+}
+
+// A large deletion is stored in another form, and its waiters are woken and its memory is
+// freed in steps. None of that may show in the results of the commands that follow.
+func TestLargeDeletionMatchesModel(t *testing.T) {
+	h, m := newHarness(t, 1), state.NewMachine()
+	m.View, m.WakeBatch = h.view, 1000
+	wakeSteps, tidySteps := 0, 0
+	apply := func(c Command) {
+		command := c.Encode()
+		results, notify, err := m.Apply([]state.Entry{{Index: m.View.Index + 1, Command: command}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for notify(); len(m.PendingWakeups) > 0; wakeSteps++ {
+			m.WakeSome()
+		}
+		if m.View.KV.NeedsCompaction() && h.rng.IntN(2) == 0 {
+			m.Tidy()
+			tidySteps++
+		}
+		h.requireNoProblem(h.Step(command, m.View, results[0]))
+	}
+	for range 100 {
+		apply(Draw(h.rng, h.view))
+	}
+	for _, c := range Flood() {
+		apply(c)
+	}
+	for n := 0; m.View.KV.Tombstones() > 1000 && n < 2000; n++ { // until they are reaped
+		apply(Draw(h.rng, h.view))
+	}
+	if left := m.View.KV.Tombstones(); wakeSteps < 2 || tidySteps < 2 || left > 1000 {
+		t.Errorf("%d steps woke waiters and %d freed memory, and %d tombstones are left", wakeSteps, tidySteps, left)
 	}
 }
 
