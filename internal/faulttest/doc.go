@@ -40,6 +40,9 @@
 //   - An agent that refuses to serve names a member or file and gives advice. The operator
 //     does exactly what is printed, and that ends the refusal.
 //
+// Seven seeds in eight also shrink the agents' internal limits for this run; see package
+// sizes and withRandomSizes. A failure report prints the values with the cluster's layout.
+//
 // # Faults in the path of a request
 //
 // Before that run, a seed starts a cluster without workloads, in which it can assert how
