@@ -131,7 +131,7 @@ type loginState struct {
 // A cachedVerifier is tied to one version of an auth method, so updating the method
 // discards the cached keys.
 type cachedVerifier struct {
-	login.Method
+	method  login.Method
 	version acl.Stamp
 }
 
@@ -141,7 +141,7 @@ func (l *loginState) verifier(n network.Network, m *acl.AuthMethod) (login.Metho
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if v, ok := l.byName[m.Name]; ok && v.version.ModifyIndex == m.ModifyIndex && bytes.Equal(v.version.Hash, m.Hash) {
-		return v, nil
+		return v.method, nil
 	}
 	v, err := login.New(n, m.Type, m.Config)
 	if err != nil {

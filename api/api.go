@@ -182,6 +182,9 @@ func (a *API) serve(c *call, route *route) (status int) {
 		c.w.Header().Set("Allow", route.allow())
 		return http.StatusOK
 	}
+	if a.cfg.NoCache { // otherwise a server would answer the forwarded request from its own cache
+		c.r = withoutCached(c.r)
+	}
 	useCache := a.usesCache(c, route)
 	if !route.local && a.cfg.Store == nil && !useCache {
 		c.forward(a.cfg.Forward)

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"praetor/catalog"
+	"praetor/internal/acl"
+	"praetor/internal/lib/network"
 )
 
 // The router picks the longest route that is a prefix of the path. The test compares it
@@ -132,5 +134,19 @@ func TestRawValueIsServedAsPlainText(t *testing.T) {
 		if got := w.Header().Get(name); got != want {
 			t.Errorf("%s is %q, want %q", name, got, want)
 		}
+	}
+}
+
+// A selector's fields depend on the verifier's type, so the cache must not wrap it.
+func TestCachedVerifierIsTheOriginal(t *testing.T) {
+	var m acl.AuthMethod
+	const method = `{"Name":"k","Type":"kubernetes","Config":{"Host":"kubernetes.test","ServiceAccountJWT":"x"}}`
+	if err := json.Unmarshal([]byte(method), &m); err != nil {
+		t.Fatal(err)
+	}
+	var l loginState
+	first, err := l.verifier(network.System, &m)
+	if second, _ := l.verifier(network.System, &m); err != nil || second != first {
+		t.Errorf("got a %T and then a %T, %v", first, second, err)
 	}
 }

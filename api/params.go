@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"regexp"
 	"slices"
@@ -174,6 +175,14 @@ func withoutNamespace(u *url.URL) string {
 		return u.RawQuery
 	}
 	return strings.Join(slices.DeleteFunc(strings.Split(u.RawQuery, "&"), func(p string) bool { return strings.HasPrefix(p, "ns=") }), "&")
+}
+
+// withoutCached returns r without its ?cached parameter.
+func withoutCached(r *http.Request) *http.Request {
+	isCached := func(p string) bool { return p == "cached" || strings.HasPrefix(p, "cached=") }
+	r = r.Clone(r.Context())
+	r.URL.RawQuery = strings.Join(slices.DeleteFunc(strings.Split(r.URL.RawQuery, "&"), isCached), "&")
+	return r
 }
 
 // paramType returns the type of one of m's parameters. The size of a page must be
