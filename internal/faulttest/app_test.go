@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"strings"
 	"sync"
 
 	"github.com/miekg/dns"
@@ -30,7 +31,8 @@ type page struct {
 	body   string
 }
 
-// recursedAddress is the address that the recursive DNS server returns for every name.
+// recursedAddress is the address that the recursive DNS server returns for every name,
+// unless its first label is missing, broken, silent or large.
 const recursedAddress = "192.0.2.53"
 
 func startExternalHost(n *memnet.Net, addr netip.Addr) *externalHost {
@@ -59,6 +61,24 @@ func (h *externalHost) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (h *externalHost) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 	r := new(dns.Msg).SetReply(q)
 	r.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: q.Question[0].Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.ParseIP(recursedAddress)}}
+	switch label, _, _ := strings.Cut(q.Question[0].Name, "."); label {
+	case "missing":
+		r.Answer, r.Rcode = nil, dns.RcodeNameError
+	case "broken":
+		r.Answer, r.Rcode = nil, dns.RcodeServerFailure
+	case "silent":
+		return
+	case "large":
+		for i := range 99 {
+			r.Answer = append(r.Answer, &dns.A{Hdr: *r.Answer[0].Header(), A: net.IPv4(198, 51, 100, byte(i))})
+		}
+		if w.LocalAddr().Network() == "udp" {
+			r.Truncate(dns.MinMsgSize)
+		}
+	}
+	if q.Question[0].Qtype != dns.TypeA {
+		r.Answer = nil
+	}
 	w.WriteMsg(r)
 }
 

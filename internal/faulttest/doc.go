@@ -90,6 +90,11 @@
 //
 //	go test ./internal/faulttest -run TestFailover -v
 //
+// Three scripts take their cases from tables that a test compares with the product's own lists,
+// so a new route, table of the state or kind of check fails until it has a case. They are in
+// routes_test.go, stores_test.go and checktypes_test.go. The script .ci/coverage measures how
+// much of the agent this package executes.
+//
 // # Reports
 //
 // In a report, s12 is a server, the second machine of dc1, and c24 is a client agent,

@@ -134,3 +134,13 @@ func (in *incident) awaitLog(l *logRecorder, text string) {
 		}
 	})
 }
+
+// tryCase runs one case of a script's table. Unlike a violation elsewhere, a failure does not
+// end the script, so one run reports all cases that fail.
+func tryCase(t *testing.T, name string, f func()) {
+	if v, finished := attempt(f); v != nil {
+		t.Errorf("%s violates %q: %s", name, v.invariant, v.detail)
+	} else if !finished {
+		panic(abandoned{})
+	}
+}
