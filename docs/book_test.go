@@ -2,19 +2,18 @@ package docs
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"praetor/internal/dev/process"
 	"praetor/internal/dev/script"
 	"praetor/internal/dev/testdepth"
 )
@@ -22,16 +21,8 @@ import (
 // root is the repository root, relative to this directory.
 const root = ".."
 
-var binDir string // holds the built programs; "" until they are built
-
 // programs builds the programs on first use and returns their paths by name.
-var programs = sync.OnceValues(func() (map[string]string, error) {
-	var err error
-	if binDir, err = os.MkdirTemp("", "praetor-docs-"); err != nil {
-		return nil, err
-	}
-	return buildPrograms(root, binDir)
-})
+var programs = sync.OnceValues(buildPrograms)
 
 // tools lists the third-party commands that pages use. The test binary emulates them so
 // that their output does not depend on the machine.
@@ -47,14 +38,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	// Pages mostly wait for their agents, so run more of them at once than there
-	// are cores. An explicit -parallel overrides this default.
-	flag.Set("test.parallel", fmt.Sprint(max(4, runtime.GOMAXPROCS(0))))
-	code := m.Run()
-	if binDir != "" {
-		os.RemoveAll(binDir)
-	}
-	os.Exit(code)
+	process.Main(m, 4)
 }
 
 // listPages returns the files of the book, the manual and the reference, plus the

@@ -4,13 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"praetor/internal/dev/process"
 )
 
 // A checker checks pages against one source tree.
@@ -188,22 +189,20 @@ func (c *checker) checkConsole(b *block, sh *shell) error {
 	return errors.Join(errs...)
 }
 
-// buildPrograms builds the programs that pages run and puts them in dir. It also links
-// curl and dig to the test binary; see TestMain.
-func buildPrograms(root, dir string) (map[string]string, error) {
-	bin := map[string]string{}
+// buildPrograms builds the programs that pages run and puts them in one directory. It also
+// links curl and dig to the test binary; see TestMain.
+func buildPrograms() (map[string]string, error) {
+	bin, dir := map[string]string{}, process.BinDir()
 	for _, name := range []string{"praetor", "sim"} {
-		bin[name] = filepath.Join(dir, name)
-		if installed := os.Getenv("PRAETOR_INSTALLED"); name == "praetor" && installed != "" { // to test a packaged binary
-			if err := os.Symlink(installed, bin[name]); err != nil {
-				return nil, err
-			}
-			continue
+		var err error
+		if installed := os.Getenv("PRAETOR_INSTALLED"); name == "praetor" && installed != "" { // a packaged binary
+			bin[name] = filepath.Join(dir, name)
+			err = os.Symlink(installed, bin[name])
+		} else {
+			bin[name], err = process.Build(name)
 		}
-		cmd := exec.Command("go", "build", "-ldflags=-w", "-o", bin[name], "./cmd/"+name)
-		cmd.Dir = root
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("cannot build cmd/%s for the pages that run it: %w\n%s", name, err, out)
+		if err != nil {
+			return nil, fmt.Errorf("cannot build cmd/%s for the pages that run it: %w", name, err)
 		}
 	}
 	self, err := os.Executable()

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"praetor/internal/dev/process"
 	"praetor/internal/dev/script"
 	"praetor/internal/dev/testdepth"
 	"praetor/sim/bugs"
@@ -20,10 +21,7 @@ var unavailableBugs []string
 // buildPlantedSim builds the simulator with planted bugs on first use and returns its
 // path. The build is slow, and few pages need it.
 var buildPlantedSim = sync.OnceValues(func() (string, error) {
-	if _, err := programs(); err != nil { // creates binDir
-		return "", err
-	}
-	out := filepath.Join(binDir, "planted")
+	out := filepath.Join(process.BinDir(), "planted")
 	var err error
 	unavailableBugs, err = bugs.Build(context.Background(), out)
 	return out, err

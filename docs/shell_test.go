@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,10 +17,12 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"praetor/internal/dev/process"
 )
 
 const (
-	commandTimeout  = 2 * time.Minute       // limit for a command to finish or an agent to start
+	commandTimeout  = process.Timeout       // limit for a command to finish or an agent to start
 	pollInterval    = 50 * time.Millisecond // delay between retries of a read-only command
 	stablePollCount = 40                    // output unchanged for this many polls is considered final
 )
@@ -30,6 +31,9 @@ const (
 // would for a reader. Each shell has its own directory and its own range of loopback
 // addresses. Where the page says 127.0.0.N, the shell uses 127.A.B.N and translates the
 // address back in the output. It translates generated UUIDs in the same way.
+//
+// The agents are bash's jobs, not process.Agents, because pages start them with "&" and
+// stop them with "kill %1".
 type shell struct {
 	t            testing.TB
 	dir          string
@@ -284,31 +288,18 @@ func (s *shell) waitForAgent(line string) error {
 	if m := clientFlag.FindStringSubmatch(line); m != nil {
 		ip = m[1]
 	}
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	deadline := time.After(commandTimeout)
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: commandTimeout}
-	for {
-		resp, err := client.Get("http://" + ip + ":8500/v1/status/leader")
-		if err == nil {
-			body, _ := io.ReadAll(resp.Body)
-			resp.Body.Close()
-			// Without a leader, the response body is an empty JSON string.
-			if !singleServerFlag.MatchString(line) || resp.StatusCode == http.StatusOK && len(body) > len(`""`+"\n") {
-				return nil
-			}
+	return process.Poll(s.t.Context(), commandTimeout, func() error {
+		leader, err := process.Leader(ip)
+		if err == nil && (leader != "" || !singleServerFlag.MatchString(line)) {
+			return nil
 		}
 		// Check that the agent, bash's latest background job, is still running.
 		if _, code, err := s.eval("kill -0 $!"); err != nil || code != 0 {
 			log, _ := os.ReadFile(filepath.Join(s.dir, logFile.FindStringSubmatch(line)[1]))
-			return fmt.Errorf("agent exited during startup: %v\n%s", err, log)
+			return fmt.Errorf("agent %w during startup: %v\n%s", process.ErrExited, err, log)
 		}
-		select {
-		case <-tick.C:
-		case <-deadline:
-			return fmt.Errorf("agent at %s was not ready within %v: %v", ip, commandTimeout, err)
-		}
-	}
+		return fmt.Errorf("agent at %s is not ready: %v", ip, err)
+	})
 }
 
 // runningJobs returns the background jobs that are still running. Agents left running

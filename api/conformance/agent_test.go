@@ -14,7 +14,9 @@ import (
 )
 
 func TestAgent(t *testing.T) {
-	forEachAgent(t, func(t *testing.T, a *agent, c *api.Client) {
+	t.Parallel()
+	agents := startCluster(t)
+	agents.forEach(t, func(t *testing.T, a *agent, c *api.Client) {
 		ag := c.Agent()
 		self, err := ag.Self()
 		expect(t, "Self", self["Config"]["NodeName"] == a.name, err)
@@ -66,7 +68,8 @@ func waitForLogLine(t *testing.T, ag *api.Agent, lines chan string) (line string
 }
 
 func TestAgentServicesAndChecks(t *testing.T) {
-	forEachAgent(t, func(t *testing.T, a *agent, c *api.Client) {
+	t.Parallel()
+	startCluster(t).forEach(t, func(t *testing.T, a *agent, c *api.Client) {
 		ag, id, service := c.Agent(), "web-"+a.name, "web"+a.name
 		expect(t, "ServiceRegister", true, ag.ServiceRegister(&api.AgentServiceRegistration{
 			ID: id, Name: service, Tags: []string{"v1", "primary"}, Port: 80, Address: "10.0.0.9", Meta: map[string]string{"os": "linux"},
@@ -121,7 +124,8 @@ func TestAgentServicesAndChecks(t *testing.T) {
 }
 
 func TestEvents(t *testing.T) {
-	forEachAgent(t, func(t *testing.T, a *agent, c *api.Client) {
+	t.Parallel()
+	startCluster(t).forEach(t, func(t *testing.T, a *agent, c *api.Client) {
 		id, _, err := c.Event().Fire(&api.UserEvent{Name: "conf-" + a.name, Payload: []byte("x"), NodeFilter: a.name}, nil)
 		expect(t, "Fire", id != "", err)
 		eventually(t, "List", func() error {
@@ -135,7 +139,9 @@ func TestEvents(t *testing.T) {
 }
 
 func TestOperatorSnapshotAndStatus(t *testing.T) {
-	forEachAgent(t, func(t *testing.T, a *agent, c *api.Client) {
+	t.Parallel()
+	agents := startCluster(t)
+	agents.forEach(t, func(t *testing.T, a *agent, c *api.Client) {
 		op := c.Operator()
 		leader, err := c.Status().Leader()
 		expect(t, "Leader", strings.HasSuffix(leader, ":8300"), err)
@@ -187,7 +193,7 @@ func TestOperatorSnapshotAndStatus(t *testing.T) {
 			lt, err := op.RaftLeaderTransfer("", nil)
 			expect(t, "RaftLeaderTransfer", lt != nil && lt.Success, err)
 			// The transfer does not wait for the third server to learn of the new leader.
-			eventually(t, "the cluster after the transfer", checkClusterReady)
+			eventually(t, "the cluster after the transfer", agents.checkReady)
 		}
 	})
 }

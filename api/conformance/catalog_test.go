@@ -8,10 +8,13 @@ import (
 	"github.com/hashicorp/consul/api"
 	"github.com/hashicorp/consul/api/watch"
 	"github.com/hashicorp/serf/coordinate"
+
+	"praetor/internal/dev/process"
 )
 
 func TestCatalogAndHealth(t *testing.T) {
-	forEachAgent(t, func(t *testing.T, a *agent, c *api.Client) {
+	t.Parallel()
+	startCluster(t).forEach(t, func(t *testing.T, a *agent, c *api.Client) {
 		cat, h, node, service := c.Catalog(), c.Health(), "ext-"+a.name, "db"+a.name
 		_, err := cat.Register(&api.CatalogRegistration{Node: node, Address: "10.1.1.1", NodeMeta: map[string]string{"rack": a.name, "external-node": "true"},
 			TaggedAddresses: map[string]string{"wan": "1.1.1.1"},
@@ -102,7 +105,8 @@ func testPreparedQueries(t *testing.T, a *agent, c *api.Client, service string) 
 }
 
 func TestCoordinates(t *testing.T) {
-	forEachAgent(t, func(t *testing.T, a *agent, c *api.Client) {
+	t.Parallel()
+	startCluster(t).forEach(t, func(t *testing.T, a *agent, c *api.Client) {
 		node := "place-" + a.name
 		_, err := c.Catalog().Register(&api.CatalogRegistration{Node: node, Address: "10.1.1.2"}, nil)
 		expect(t, "Register", true, err)
@@ -127,7 +131,8 @@ func TestCoordinates(t *testing.T) {
 }
 
 func TestWatchPlans(t *testing.T) {
-	forEachAgent(t, func(t *testing.T, a *agent, c *api.Client) {
+	t.Parallel()
+	startCluster(t).forEach(t, func(t *testing.T, a *agent, c *api.Client) {
 		_, err := c.KV().Put(&api.KVPair{Key: "watched/" + a.name}, nil)
 		expect(t, "Put", true, err)
 		for _, params := range []map[string]any{
@@ -154,8 +159,8 @@ func TestWatchPlans(t *testing.T) {
 			select {
 			case v := <-got:
 				expect(t, fmt.Sprint(params), v != nil, nil)
-			case <-time.After(waitTimeout):
-				t.Errorf("watch %v: no result within %v", params, waitTimeout)
+			case <-time.After(process.Timeout):
+				t.Errorf("watch %v: no result within %v", params, process.Timeout)
 			}
 			plan.Stop()
 		}
@@ -163,7 +168,8 @@ func TestWatchPlans(t *testing.T) {
 }
 
 func TestRaw(t *testing.T) {
-	forEachAgent(t, func(t *testing.T, a *agent, c *api.Client) {
+	t.Parallel()
+	startCluster(t).forEach(t, func(t *testing.T, a *agent, c *api.Client) {
 		var leader string
 		_, err := c.Raw().Query("/v1/status/leader", &leader, nil)
 		expect(t, "Query", leader != "", err)

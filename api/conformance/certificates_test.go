@@ -2,10 +2,11 @@ package conformance
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"praetor/internal/dev/process"
 )
 
 // writeCertificates creates the files that the library's TLS tests read, which are not
@@ -14,10 +15,8 @@ func writeCertificates(t *testing.T, dir string) {
 	t.Helper()
 	srcDir := t.TempDir()
 	for _, line := range []string{"tls ca create", "tls cert create -server -additional-dnsname=consul.test", "tls cert create -cli"} {
-		c := exec.Command(agents[0].cmd.Path, strings.Fields(line)...)
-		c.Dir = srcDir
-		if out, err := c.CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", line, err, out)
+		if _, err := process.Output(t.Context(), srcDir, praetorBinary(t), strings.Fields(line)...); err != nil {
+			t.Fatal(err)
 		}
 	}
 	for from, names := range map[string][]string{

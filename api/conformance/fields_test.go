@@ -40,6 +40,8 @@ func allFields(v any, overrides object) object {
 // TestAllLibraryFieldsAreAccepted sends each request body with every field that the
 // library defines for it. The agent would reject an unknown field.
 func TestAllLibraryFieldsAreAccepted(t *testing.T) {
+	t.Parallel()
+	agents := startCluster(t)
 	check := allFields(api.AgentCheck{}, object{"Node": "fields", "CheckID": "c", "Status": "passing"})
 	service := allFields(api.AgentService{}, object{"ID": "fields", "Service": "fields", "Weights": object{"Passing": 1, "Warning": 1}})
 	ttl := object{"CheckID": "fields", "Name": "fields", "TTL": "10m"}

@@ -10,7 +10,8 @@ import (
 )
 
 func TestKV(t *testing.T) {
-	forEachAgent(t, func(t *testing.T, a *agent, c *api.Client) {
+	t.Parallel()
+	startCluster(t).forEach(t, func(t *testing.T, a *agent, c *api.Client) {
 		kv, prefix := c.KV(), "kv/"+a.name+"/"
 		_, err := kv.Put(&api.KVPair{Key: prefix + "a", Value: []byte{0, 255}, Flags: 1 << 63}, nil)
 		expect(t, "Put", true, err)
@@ -50,7 +51,8 @@ func TestKV(t *testing.T) {
 }
 
 func TestSessionsHoldKeys(t *testing.T) {
-	forEachAgent(t, func(t *testing.T, a *agent, c *api.Client) {
+	t.Parallel()
+	startCluster(t).forEach(t, func(t *testing.T, a *agent, c *api.Client) {
 		s, kv, key := c.Session(), c.KV(), "held/"+a.name
 		id, _, err := s.Create(&api.SessionEntry{Name: "mine", TTL: "10s", LockDelay: time.Millisecond, Behavior: api.SessionBehaviorDelete}, nil)
 		if !expect(t, "Create", id != "", err) {
@@ -98,7 +100,8 @@ func TestSessionsHoldKeys(t *testing.T) {
 }
 
 func TestLocks(t *testing.T) {
-	forEachAgent(t, func(t *testing.T, a *agent, c *api.Client) {
+	t.Parallel()
+	startCluster(t).forEach(t, func(t *testing.T, a *agent, c *api.Client) {
 		l, err := c.LockOpts(&api.LockOptions{Key: "lock/" + a.name, Value: []byte(a.name), SessionTTL: "10s", MonitorRetries: 3})
 		expect(t, "LockOpts", true, err)
 		lost, err := l.Lock(nil)
@@ -140,7 +143,8 @@ func TestLocks(t *testing.T) {
 }
 
 func TestTxn(t *testing.T) {
-	forEachAgent(t, func(t *testing.T, a *agent, c *api.Client) {
+	t.Parallel()
+	startCluster(t).forEach(t, func(t *testing.T, a *agent, c *api.Client) {
 		key, node := "txn/"+a.name, "txn-"+a.name
 		session, _, err := c.Session().CreateNoChecks(&api.SessionEntry{TTL: "10s"}, nil)
 		expect(t, "session", true, err)

@@ -8,8 +8,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
+
+	"praetor/internal/dev/process"
 )
 
 const (
@@ -21,6 +22,7 @@ const (
 // skips the tests listed in leftout.txt. Only the tests in retried.txt get more than
 // one attempt.
 func TestLibrary(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts an agent for each of more than 100 tests")
 	}
@@ -29,29 +31,27 @@ func TestLibrary(t *testing.T) {
 	copyModule(t, helperModule, filepath.Join(dir, "sdk"))
 	patchHelper(t, filepath.Join(dir, "sdk", "testutil"))
 	writeCertificates(t, filepath.Join(dir, "test"))
-	if err := os.Symlink(agents[0].cmd.Path, filepath.Join(dir, "consul")); err != nil {
+	if err := os.Symlink(praetorBinary(t), filepath.Join(dir, "consul")); err != nil {
 		t.Fatal(err)
 	}
-	run := func(name string, args ...string) (string, error) {
+	run := func(name string, args ...string) (out string, code int) {
 		c := exec.Command(name, args...)
 		c.Dir = filepath.Join(dir, "api")
 		c.Env = append(os.Environ(), "GOFLAGS=-mod=mod "+os.Getenv("GOFLAGS"), "TMPDIR="+dir, "PATH="+dir+string(filepath.ListSeparator)+os.Getenv("PATH"))
 		// Go's HTTP/2 client sometimes loses the TLS alert that one test expects.
 		c.Env = append(c.Env, "GODEBUG=http2client=0")
-		c.SysProcAttr, c.WaitDelay = &syscall.SysProcAttr{Setpgid: true}, waitTimeout
-		out, err := c.CombinedOutput()
-		if c.Process != nil {
-			_ = syscall.Kill(-c.Process.Pid, syscall.SIGKILL) // a test that panics leaves agents behind
-		}
-		return string(out), err
+		p := process.Background(t, c)
+		<-p.Done()    // -test.timeout limits the run
+		p.KillGroup() // a test that panics leaves agents behind
+		return p.Output(), p.Wait(t)
 	}
-	if out, err := run("go", "test", "-c", "-o", "tests", "."); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	if out, code := run("go", "test", "-c", "-o", "tests", "."); code != 0 {
+		t.Fatal(out)
 	}
-	list, err := run("./tests", "-test.list=^Test")
+	list, code := run("./tests", "-test.list=^Test")
 	pending := slices.DeleteFunc(strings.Fields(list), regexp.MustCompile(skipPattern(t)).MatchString)
-	if err != nil || len(pending) < 100 {
-		t.Fatalf("found %d tests, want at least 100; err = %v\n%s", len(pending), err, list)
+	if code != 0 || len(pending) < 100 {
+		t.Fatalf("found %d tests, want at least 100; exit code %d\n%s", len(pending), code, list)
 	}
 	// runAndListFailures runs tests in one process. It returns those that did not pass,
 	// and the output.
@@ -80,10 +80,10 @@ func TestLibrary(t *testing.T) {
 // copyModule copies a module to a writable directory.
 func copyModule(t *testing.T, module, to string) {
 	t.Helper()
-	out, err := exec.Command("go", "mod", "download", "-json", module).Output()
+	out, err := process.Output(t.Context(), "", "go", "mod", "download", "-json", module)
 	var m struct{ Dir string }
 	if err == nil {
-		err = json.Unmarshal(out, &m)
+		err = json.Unmarshal([]byte(out), &m)
 	}
 	if err == nil {
 		err = os.CopyFS(to, os.DirFS(m.Dir))

@@ -26,6 +26,8 @@ type heldLock struct {
 // agent serves one client of each kind. The test checks the number of concurrent
 // holders.
 func TestLocksInteroperateWithConsulClient(t *testing.T) {
+	t.Parallel()
+	agents := startCluster(t)
 	for _, slots := range []int{1, 2} {
 		t.Run(fmt.Sprint(slots, " slots"), func(t *testing.T) {
 			var wg sync.WaitGroup

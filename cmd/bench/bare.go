@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -27,11 +26,10 @@ func (c *cluster) startBare(ctx context.Context) error {
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return err
 	}
-	p, err := spawn(filepath.Join(c.dir, "bare.log"), self, bareCommand, httpAddr, dnsAddr)
-	if err != nil {
+	if err := c.spawn("bare", false, self, bareCommand, httpAddr, dnsAddr); err != nil {
 		return err
 	}
-	c.agents, c.http, c.dns = []*process{p}, []string{httpAddr}, []string{dnsAddr}
+	c.http, c.dns = []string{httpAddr}, []string{dnsAddr}
 	return eventually(ctx, func() error {
 		_, err := requestOnce(httpAddr, "GET", "/", nil)
 		return errors.Join(err, c.checkRunning())

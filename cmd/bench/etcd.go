@@ -11,11 +11,13 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"praetor/internal/dev/process"
 )
 
 // buildEtcdLoad builds the load generator for etcd in dir and returns its path.
 func buildEtcdLoad(ctx context.Context, dir string) (string, error) {
-	source, err := output(ctx, "", "go", "list", "-f", "{{.Dir}}", "praetor/cmd/bench")
+	source, err := process.Output(ctx, "", "go", "list", "-f", "{{.Dir}}", "praetor/cmd/bench")
 	if err != nil {
 		return "", fmt.Errorf("run bench inside a clone of Praetor, which has the load generator for etcd: %w", err)
 	}
@@ -37,14 +39,13 @@ func (c *cluster) startEtcd(ctx context.Context) error {
 	}
 	for i, peer := range peerURLs {
 		name, client := fmt.Sprintf("s%d", i+1), "http://"+c.http[i]
-		p, err := spawn(filepath.Join(c.dir, name+".log"), c.program.binary,
+		err := c.spawn(name, false, c.program.binary,
 			"--name="+name, "--data-dir="+filepath.Join(c.dir, name), "--initial-cluster="+strings.Join(members, ","),
 			"--listen-peer-urls="+peer, "--initial-advertise-peer-urls="+peer,
 			"--listen-client-urls="+client, "--advertise-client-urls="+client, "--logger=zap", "--log-level=error")
 		if err != nil {
 			return err
 		}
-		c.agents = append(c.agents, p)
 	}
 	err := eventually(ctx, func() error {
 		err := c.checkRunning()
@@ -54,7 +55,7 @@ func (c *cluster) startEtcd(ctx context.Context) error {
 		return err
 	})
 	if err == nil {
-		_, err = output(ctx, "", c.program.etcdLoad, "-op=populate", "-addr="+c.http[0])
+		_, err = process.Output(ctx, "", c.program.etcdLoad, "-op=populate", "-addr="+c.http[0])
 	}
 	return err
 }

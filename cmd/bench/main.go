@@ -275,7 +275,7 @@ func (b *bench) start(ctx context.Context, programs []program, roles []string) (
 // printIdleMemory prints the memory usage of the idle agents.
 func (b *bench) printIdleMemory() {
 	for _, p := range b.cluster.agents {
-		progress("%s idle: %.1f MiB resident", p.name(), float64(residentBytes(p.cmd.Process.Pid))/(1<<20))
+		progress("%s idle: %.1f MiB resident", p.name, float64(residentBytes(p.PID()))/(1<<20))
 	}
 }
 

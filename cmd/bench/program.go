@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +8,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"praetor/internal/dev/process"
 )
 
 // A kind determines how a program is started and measured.
@@ -99,19 +100,12 @@ func findProgram(ctx context.Context, name string, subject program, dir string) 
 // buildRevision builds Praetor at a git revision of the current clone, without touching
 // the working tree, and returns the path of the binary.
 func buildRevision(ctx context.Context, revision, dir string) (string, error) {
-	commit, err := output(ctx, "", "git", "rev-parse", "--verify", "--end-of-options", revision+"^{commit}")
+	commit, err := process.Output(ctx, "", "git", "rev-parse", "--verify", "--end-of-options", revision+"^{commit}")
 	if err != nil {
 		return "", fmt.Errorf("neither a file nor a git revision of this clone: %w", err)
 	}
-	root, err := output(ctx, "", "git", "rev-parse", "--show-toplevel")
+	source, err := process.Unpack(ctx, "", commit, dir)
 	if err != nil {
-		return "", err
-	}
-	source := filepath.Join(dir, commit)
-	if _, err := output(ctx, root, "git", "archive", "--prefix="+commit+"/", "-o", source+".tar", commit); err != nil {
-		return "", err
-	}
-	if _, err := output(ctx, dir, "tar", "-xf", source+".tar"); err != nil {
 		return "", err
 	}
 	return source + ".bin", goBuild(ctx, source, "./cmd/praetor", source+".bin")
@@ -121,26 +115,14 @@ func buildRevision(ctx context.Context, revision, dir string) (string, error) {
 // revision again, although it is unpacked in a new directory each time.
 func goBuild(ctx context.Context, dir, pkg, binary string) error {
 	progress("building %s", filepath.Join(filepath.Base(dir), pkg))
-	_, err := output(ctx, dir, "go", "build", "-trimpath", "-buildvcs=false", "-o", binary, pkg)
+	_, err := process.Output(ctx, dir, "go", "build", "-trimpath", "-buildvcs=false", "-o", binary, pkg)
 	return err
-}
-
-// output runs a command in dir and returns its trimmed standard output.
-func output(ctx context.Context, dir, name string, args ...string) (string, error) {
-	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Dir, cmd.Stderr = dir, &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("%s %s: %w\n%s", name, args[0], err, bytes.TrimSpace(stderr.Bytes()))
-	}
-	return string(bytes.TrimSpace(out)), nil
 }
 
 // consulFlags returns the flags that a Consul binary needs beyond Praetor's. Since 1.14,
 // every server listens on the same gRPC port unless told otherwise.
 func consulFlags(ctx context.Context, binary string) ([]string, error) {
-	text, err := output(ctx, "", binary, "version")
+	text, err := process.Output(ctx, "", binary, "version")
 	if err != nil {
 		return nil, err
 	}

@@ -115,7 +115,7 @@ func (b *bench) measureScale(ctx context.Context, requests []scaleRequest) (r sc
 		progress("  %s: %v", req.name, cost.time)
 		r.costs = append(r.costs, cost)
 	}
-	pid := b.cluster.agents[slices.Index(b.cluster.http, leader.http)].cmd.Process.Pid
+	pid := b.cluster.agents[slices.Index(b.cluster.http, leader.http)].PID()
 	cpu := cpuTime(pid)
 	allocs, err := countAllocs(leader.http, func() error { return sleep(ctx, scaleIdleTime) })
 	r.costs, r.resident = append(r.costs, scaleCost{cpuTime(pid) - cpu, allocs}), residentBytes(pid)

@@ -44,7 +44,7 @@ func runServices(ctx context.Context, b *bench) error {
 		}
 		fmt.Fprintf(b.out, "%4d-%-5d %12s %12s  ", from, to, formatSeconds(registered), formatSeconds(time.Since(start)))
 		for i, after := range b.cluster.cpu() {
-			fmt.Fprintf(b.out, " %s %s;", b.cluster.agents[i].name(), formatSeconds(after-cpuBefore[i]))
+			fmt.Fprintf(b.out, " %s %s;", b.cluster.agents[i].name, formatSeconds(after-cpuBefore[i]))
 		}
 		fmt.Fprintln(b.out)
 	}

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,38 +13,24 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"praetor/internal/dev/process"
 )
 
-// process is a program that bench has started.
-type process struct {
-	cmd    *exec.Cmd
-	log    string // path of its output file
+// member is a process of a cluster.
+type member struct {
+	*process.Process
+	name   string
 	server bool
-	done   chan struct{}
 }
 
-// name returns the name of the agent.
-func (p *process) name() string { return strings.TrimSuffix(filepath.Base(p.log), ".log") }
-
-// spawn starts a program whose output goes to a file.
-func spawn(log, program string, args ...string) (*process, error) {
-	f, err := os.Create(log)
-	if err != nil {
-		return nil, err
+// spawn starts a program as a member of the cluster.
+func (c *cluster) spawn(name string, server bool, program string, args ...string) error {
+	p, err := process.Start(exec.Command(program, args...))
+	if err == nil {
+		c.agents = append(c.agents, member{p, name, server})
 	}
-	defer f.Close()
-	p := &process{cmd: exec.Command(program, args...), log: log, done: make(chan struct{})}
-	p.cmd.Stdout, p.cmd.Stderr = f, f
-	if err := p.cmd.Start(); err != nil {
-		return nil, err
-	}
-	go func() { p.cmd.Wait(); close(p.done) }()
-	return p, nil
-}
-
-func (p *process) stop() {
-	p.cmd.Process.Kill()
-	<-p.done
+	return err
 }
 
 // cluster holds the processes of one program, usually three servers and a client agent.
@@ -50,7 +38,7 @@ type cluster struct {
 	dir       string
 	program   program
 	flags     []string // for every agent
-	agents    []*process
+	agents    []member
 	http      []string // by agent
 	dns       []string
 	joinFlags []string // -retry-join flags for the servers
@@ -67,15 +55,12 @@ var bindAddr = "127.0.0.1"
 // retries a few times, because another process may take a port before the agent binds it.
 func (p program) start(ctx context.Context) (c *cluster, err error) {
 	for range 3 {
-		if c, err = tryStart(ctx, p); !errors.Is(err, errExited) {
+		if c, err = tryStart(ctx, p); !errors.Is(err, process.ErrExited) {
 			break
 		}
 	}
 	return c, err
 }
-
-// errExited indicates that an agent exited during startup.
-var errExited = errors.New("exited")
 
 func tryStart(ctx context.Context, p program) (_ *cluster, err error) {
 	c := &cluster{program: p}
@@ -162,12 +147,9 @@ func (c *cluster) startAgent(name string, server bool, flags ...string) error {
 	}
 	args = append(append(args, c.flags...), flags...)
 	args = append(args, flag("node", name), flag("data-dir", filepath.Join(c.dir, name)), "-retry-interval=200ms")
-	p, err := spawn(filepath.Join(c.dir, name+".log"), c.program.binary, args...)
-	if err != nil {
+	if err := c.spawn(name, server, c.program.binary, args...); err != nil {
 		return err
 	}
-	p.server = server
-	c.agents = append(c.agents, p)
 	c.http = append(c.http, fmt.Sprintf("%s:%d", bindAddr, ports[0]))
 	c.dns = append(c.dns, fmt.Sprintf("%s:%d", bindAddr, ports[1]))
 	return nil
@@ -202,27 +184,17 @@ const readyTimeout = time.Minute
 
 // eventually calls check until it succeeds, an agent exits or readyTimeout expires.
 func eventually(ctx context.Context, check func() error) error {
-	deadline := time.Now().Add(readyTimeout)
-	for {
-		notReady := check()
-		if notReady == nil {
-			return nil
-		}
-		if errors.Is(notReady, errExited) || time.Now().After(deadline) {
-			return fmt.Errorf("the cluster is not ready: %w", notReady)
-		}
-		if err := sleep(ctx, 50*time.Millisecond); err != nil {
-			return err
-		}
+	if err := process.Poll(ctx, readyTimeout, check); err != nil {
+		return cmp.Or(ctx.Err(), fmt.Errorf("the cluster is not ready: %w", err))
 	}
+	return nil
 }
 
 // logs returns the output of the agents.
 func (c *cluster) logs() string {
 	var all strings.Builder
 	for _, p := range c.agents {
-		b, _ := os.ReadFile(p.log)
-		fmt.Fprintf(&all, "%s:\n%s\n", filepath.Base(p.log), b)
+		fmt.Fprintf(&all, "%s.log:\n%s\n", p.name, p.Output())
 	}
 	return all.String()
 }
@@ -230,10 +202,8 @@ func (c *cluster) logs() string {
 // checkRunning returns an error if a process has exited.
 func (c *cluster) checkRunning() error {
 	for _, p := range c.agents {
-		select {
-		case <-p.done:
-			return fmt.Errorf("%s %w", p.name(), errExited)
-		default:
+		if p.Exited() {
+			return fmt.Errorf("%s %w", p.name, process.ErrExited)
 		}
 	}
 	return nil
@@ -260,15 +230,7 @@ func (c *cluster) checkReady() error {
 }
 
 // countQuoted returns the number of strings in a flat JSON list.
-func countQuoted(b []byte) int {
-	n := 0
-	for _, c := range b {
-		if c == '"' {
-			n++
-		}
-	}
-	return n / 2
-}
+func countQuoted(b []byte) int { return bytes.Count(b, []byte(`"`)) / 2 }
 
 // targets returns a target for each agent.
 func (c *cluster) targets() ([]target, error) {
@@ -278,7 +240,7 @@ func (c *cluster) targets() ([]target, error) {
 	all, err := resolveTargets(c.program.kind, c.http, c.dns)
 	for i := range all {
 		all[i].token, all[i].etcdLoad = c.token, c.program.etcdLoad
-		if c.agents[i].name() == "cached" {
+		if c.agents[i].name == "cached" {
 			all[i].role = "cached"
 		}
 	}
@@ -287,7 +249,7 @@ func (c *cluster) targets() ([]target, error) {
 
 func (c *cluster) pids() (pids []int) {
 	for _, p := range c.agents {
-		pids = append(pids, p.cmd.Process.Pid)
+		pids = append(pids, p.PID())
 	}
 	return pids
 }
@@ -295,7 +257,7 @@ func (c *cluster) pids() (pids []int) {
 // stop kills the agents and removes their files.
 func (c *cluster) stop() {
 	for _, p := range c.agents {
-		p.stop()
+		p.Kill()
 	}
 	os.RemoveAll(c.dir)
 }

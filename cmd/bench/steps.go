@@ -60,8 +60,8 @@ func (b *bench) printMemory(ctx context.Context) error {
 	var usage []string
 	var resident, peak int64
 	for _, p := range b.cluster.agents {
-		if pid := p.cmd.Process.Pid; p.server {
-			usage = append(usage, fmt.Sprintf("%s %d (%d)", p.name(), residentBytes(pid)>>20, peakResidentBytes(pid)>>20))
+		if pid := p.PID(); p.server {
+			usage = append(usage, fmt.Sprintf("%s %d (%d)", p.name, residentBytes(pid)>>20, peakResidentBytes(pid)>>20))
 			resident, peak = max(resident, residentBytes(pid)), max(peak, peakResidentBytes(pid))
 		}
 	}

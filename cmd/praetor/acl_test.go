@@ -26,11 +26,10 @@ import (
 //	issuer          writes ci.json for an auth method, and a JWT whose claims are its input
 //	mode NAME       prints a file's permissions
 func TestACLCommands(t *testing.T) {
-	binaryPath(t)
 	scripts, _ := filepath.Abs("testdata/acl")
 	script.RunDir(t, scripts, "*.txt", func(t *testing.T) func(script.Command) string {
 		p := startDevAgent(t, `-hcl=acl { enabled = true, default_policy = "deny" }`)
-		t.Setenv("CONSUL_HTTP_ADDR", p.ip)
+		t.Setenv("CONSUL_HTTP_ADDR", p.IP)
 		t.Setenv("CONSUL_HTTP_TOKEN", "")
 		t.Setenv("CONSUL_HTTP_TOKEN_FILE", "")
 		d, ids := &workDir{t: t, dir: t.TempDir()}, randomIDs{}

@@ -14,6 +14,7 @@ import (
 
 	"praetor/api/client"
 	"praetor/internal/agent/config"
+	"praetor/internal/dev/process"
 )
 
 // Every sink gets a report in its own dialect, even if its name resolves only later.
@@ -35,7 +36,7 @@ func TestReportToStatsd(t *testing.T) {
 	}
 	for i, sink := range sinks {
 		local, remote := net.Pipe()
-		remote.SetReadDeadline(time.Now().Add(hangTimeout))
+		remote.SetReadDeadline(time.Now().Add(process.Timeout))
 		resolves := false
 		sink.dial = func(context.Context, string, string) (net.Conn, error) {
 			if !resolves {

@@ -33,17 +33,12 @@ func TestConfiguredWatchesRun(t *testing.T) {
 	}
 	awaitFile := func(file, want string) {
 		t.Helper()
-		eventually(t, func() string {
-			if b, _ := os.ReadFile(filepath.Join(dir, file)); !strings.Contains(string(b), want) {
-				return fmt.Sprintf("%s has %q, want %q", file, b, want)
-			}
-			return ""
-		})
+		awaitFile(t, filepath.Join(dir, file), want)
 	}
 	writeConfig("first")
 	p := startSingleServer(t, "-config-file="+filepath.Join(dir, "w.json"))
 	awaitFile("first", "null")
-	p.mustDo(200, "PUT", "/v1/kv/a", "1")
+	p.MustDo(200, "PUT", "/v1/kv/a", "1")
 	awaitFile("first", `"Value":"MQ=="`) // runs again even though it failed the first time
 	for body := ""; !strings.Contains(body, "MQ=="); {
 		if body = <-got; !strings.HasPrefix(body, "watch") {
@@ -51,6 +46,6 @@ func TestConfiguredWatchesRun(t *testing.T) {
 		}
 	}
 	writeConfig("second")
-	p.signal(syscall.SIGHUP)
+	p.Signal(syscall.SIGHUP)
 	awaitFile("second", `"Value":"MQ=="`)
 }

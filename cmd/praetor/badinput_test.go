@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,22 +14,18 @@ import (
 	"github.com/miekg/dns"
 
 	"praetor/api"
+	"praetor/internal/dev/loopback"
+	"praetor/internal/dev/process"
 )
 
 // These tests check that bad input produces a clear, actionable error and changes
 // nothing.
 
-func startDevAgent(t *testing.T, extraArgs ...string) *agentProcess {
-	t.Helper()
-	ip := reserveAddrs(t, 1)[0]
-	return startAgent(t, ip, append([]string{"-dev", "-node=dev", "-bind=" + ip, "-client=" + ip}, extraArgs...)...).awaitReady()
-}
-
 func TestBadRequests(t *testing.T) {
 	t.Parallel()
 	p := startDevAgent(t)
-	p.mustDo(200, "PUT", "/v1/kv/there", "x")
-	before := p.mustDo(200, "GET", "/v1/kv/there", "").header.Get("X-Consul-Index")
+	p.MustDo(200, "PUT", "/v1/kv/there", "x")
+	before := p.MustDo(200, "GET", "/v1/kv/there", "").Header.Get("X-Consul-Index")
 	for _, tc := range []struct {
 		method, path, body string
 		status             int
@@ -56,20 +51,20 @@ func TestBadRequests(t *testing.T) {
 		{"PUT", "/v1/agent/service/deregister/none", "", 404, "none"},
 		{"PUT", "/v1/agent/check/pass/none", "", 404, "none"},
 	} {
-		resp := p.mustDo(tc.status, tc.method, tc.path, tc.body)
-		if !strings.Contains(strings.ToLower(resp.body), strings.ToLower(tc.want)) {
-			t.Errorf("%s %s: body = %q, want it to contain %q", tc.method, tc.path, resp.body, tc.want)
+		resp := p.MustDo(tc.status, tc.method, tc.path, tc.body)
+		if !strings.Contains(strings.ToLower(resp.Body), strings.ToLower(tc.want)) {
+			t.Errorf("%s %s: body = %q, want it to contain %q", tc.method, tc.path, resp.Body, tc.want)
 		}
 		switch {
-		case tc.status == 405 && resp.header.Get("Allow") == "":
+		case tc.status == 405 && resp.Header.Get("Allow") == "":
 			t.Errorf("%s %s: 405 without Allow", tc.method, tc.path)
-		case tc.path == "/v1/kv/absent" && (resp.body != "" || resp.header.Get("X-Consul-Index") == ""):
-			t.Errorf("missing key: body %q, index %q", resp.body, resp.header.Get("X-Consul-Index"))
+		case tc.path == "/v1/kv/absent" && (resp.Body != "" || resp.Header.Get("X-Consul-Index") == ""):
+			t.Errorf("missing key: body %q, index %q", resp.Body, resp.Header.Get("X-Consul-Index"))
 		}
 	}
-	after := p.mustDo(200, "GET", "/v1/kv/there", "")
-	if after.header.Get("X-Consul-Index") != before {
-		t.Errorf("a rejected request changed the state: index = %s, want %s", after.header.Get("X-Consul-Index"), before)
+	after := p.MustDo(200, "GET", "/v1/kv/there", "")
+	if after.Header.Get("X-Consul-Index") != before {
+		t.Errorf("a rejected request changed the state: index = %s, want %s", after.Header.Get("X-Consul-Index"), before)
 	}
 }
 
@@ -80,16 +75,16 @@ func TestAgentStartupErrors(t *testing.T) {
 	file := func(body string) string {
 		return filepath.Join(configDirWith(t, map[string]string{"c.json": body}), "c.json")
 	}
-	usedDir := t.TempDir()
-	ips := reserveAddrs(t, 2)
-	running := startAgent(t, ips[0], "-server", "-bootstrap", "-node=holder", "-bind="+ips[0], "-client="+ips[0], "-data-dir="+usedDir).awaitReady()
+	running, free := startSingleServer(t, "-node=holder"), loopback.Net(t)+"1"
+	usedDir := running.Flag("data-dir")
 	copied := t.TempDir()
-	running.stopAndRestart(func() { // a running agent renames files during the copy
+	stopAndRestart(running, func() {
 		if err := os.CopyFS(copied, os.DirFS(usedDir)); err != nil {
 			t.Fatal(err)
 		}
 	})
-	second := []string{"-server", "-node=second", "-bind=" + ips[1], "-client=" + ips[1]}
+
+	second := []string{"-server", "-node=second", "-bind=" + free, "-client=" + free}
 	for _, tc := range []struct {
 		name string
 		args []string
@@ -98,30 +93,30 @@ func TestAgentStartupErrors(t *testing.T) {
 		{"broken JSON", []string{"-dev", "-config-file=" + file("{\n  \"server\": true,\n  \"ports\": {,}\n}")}, []string{"c.json", "3", "13"}},
 		{"unknown key", []string{"-dev", "-config-file=" + file(`{"datacentre": "x"}`)}, []string{"datacentre", "c.json", "datacenter"}},
 		{"unknown flag", []string{"-dev", "-nonsense"}, []string{"nonsense"}},
-		{"no data directory", []string{"-server", "-bind=" + ips[1]}, []string{"data", "-dev"}},
-		{"port in use", []string{"-dev", "-bind=" + p.ip, "-client=" + p.ip}, []string{p.ip, "in use", "-serf-lan-port"}},
-		{"HTTP port in use", []string{"-dev", "-bind=" + ips[1], "-client=" + p.ip}, []string{p.ip + ":8500", "in use", "-http-port"}},
+		{"no data directory", []string{"-server", "-bind=" + free}, []string{"data", "-dev"}},
+		{"port in use", []string{"-dev", "-bind=" + p.IP, "-client=" + p.IP}, []string{p.IP, "in use", "-serf-lan-port"}},
+		{"HTTP port in use", []string{"-dev", "-bind=" + free, "-client=" + p.IP}, []string{p.IP + ":8500", "in use", "-http-port"}},
 		{"data directory in use", append(second, "-data-dir="+usedDir), []string{usedDir, "in use by another process"}},
-		{"copy of a data directory", append(second, "-data-dir="+copied, "-join="+running.ip), []string{"holder", running.ip, "copies of the same data directory"}},
+		{"copy of a data directory", append(second, "-data-dir="+copied, "-join="+running.IP), []string{"holder", running.IP, "copies of the same data directory"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			q := startAgent(t, ips[1], tc.args...)
-			if code := q.wait(); code != 1 {
+			q := startBackground(t, append([]string{"agent"}, tc.args...)...)
+			if code := q.Wait(t); code != 1 {
 				t.Errorf("exit code %d, want 1", code)
 			}
 			for _, s := range tc.want {
-				if !strings.Contains(q.out.String(), s) {
-					t.Errorf("output does not contain %q:\n%s", s, q.out)
+				if !strings.Contains(q.Output(), s) {
+					t.Errorf("output does not contain %q:\n%s", s, q.Output())
 				}
 			}
 		})
 	}
-	running.mustDo(200, "PUT", "/v1/kv/still", "here")
+	running.MustDo(200, "PUT", "/v1/kv/still", "here")
 }
 
 func TestCommandWithUnreachableAgent(t *testing.T) {
 	t.Parallel()
-	ip := reserveAddrs(t, 1)[0]
+	ip := loopback.Net(t) + "1"
 	for _, args := range [][]string{{"members"}, {"kv", "get", "a"}, {"info"}, {"catalog", "nodes"}, {"join", "127.0.0.1"}, {"leave"}} {
 		commandWords := 1
 		if args[0] == "kv" || args[0] == "catalog" {
@@ -140,10 +135,10 @@ func TestCommandWithUnreachableAgent(t *testing.T) {
 func TestGarbageOnEveryPort(t *testing.T) {
 	t.Parallel()
 	p := startDevAgent(t)
-	p.mustDo(200, "PUT", "/v1/kv/a", "b")
+	p.MustDo(200, "PUT", "/v1/kv/a", "b")
 	garbage := func(n int) []byte { b := make([]byte, n); rand.Read(b); return b }
 	for _, port := range []int{8300, 8301, 8500, 8600} {
-		addr := net.JoinHostPort(p.ip, strconv.Itoa(port))
+		addr := net.JoinHostPort(p.IP, strconv.Itoa(port))
 		for _, size := range []int{1, 2, 100, 5000} {
 			for _, prefix := range []string{"", "P", "H", "\x00\x00\x00\x10", "\xff\xff\xff\xff", "GET / HTTP/1.1\r\n\r\n", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"} {
 				c, err := net.Dial("tcp", addr)
@@ -156,7 +151,7 @@ func TestGarbageOnEveryPort(t *testing.T) {
 		}
 	}
 	for _, port := range []int{8301, 8600} {
-		c, err := net.Dial("udp", net.JoinHostPort(p.ip, strconv.Itoa(port)))
+		c, err := net.Dial("udp", net.JoinHostPort(p.IP, strconv.Itoa(port)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -165,16 +160,16 @@ func TestGarbageOnEveryPort(t *testing.T) {
 		}
 		c.Close()
 	}
-	if resp := p.mustDo(200, "GET", "/v1/kv/a?raw", ""); resp.body != "b" {
-		t.Errorf("kv: %q", resp.body)
+	if resp := p.MustDo(200, "GET", "/v1/kv/a?raw", ""); resp.Body != "b" {
+		t.Errorf("kv: %q", resp.Body)
 	}
-	if r := p.dig("dev.node.consul", dns.TypeA); len(r.Answer) != 1 {
+	if r := dig(p, "dev.node.consul", dns.TypeA); len(r.Answer) != 1 {
 		t.Errorf("dns: %v", r)
 	}
-	if ms := getJSON[[]struct{ Name string }](p, "/v1/agent/members"); len(ms) != 1 {
+	if ms := process.GetJSON[[]struct{ Name string }](p, "/v1/agent/members"); len(ms) != 1 {
 		t.Errorf("members: %v", ms)
 	}
-	if strings.Contains(p.out.String(), "panic") {
+	if strings.Contains(p.Output(), "panic") {
 		t.Error("the agent logged a panic")
 	}
 }
@@ -182,9 +177,7 @@ func TestGarbageOnEveryPort(t *testing.T) {
 func TestValidate(t *testing.T) {
 	t.Parallel()
 	good := configDirWith(t, walkthroughConfig)
-	if out, stderr, code := runCLI(t, "validate", good); code != 0 {
-		t.Errorf("validate %v: exit %d\n%s%s", walkthroughConfig, code, out, stderr)
-	}
+	mustSucceed(t, "", "validate", good)
 	bad := configDirWith(t, map[string]string{"a.json": "{\"service\": {\"name\": 5}}"})
 	if out, stderr, code := runCLI(t, "validate", bad); code != 1 || !strings.Contains(out+stderr, "a.json") {
 		t.Errorf("validate of a bad file: exit %d\n%s%s", code, out, stderr)
@@ -217,13 +210,12 @@ func TestHelpAndSuggestions(t *testing.T) {
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	dir := mountSmallDisk(t, "40m")
-	ip := reserveAddrs(t, 1)[0]
-	p := startAgent(t, ip, "-server", "-bootstrap", "-node=full", "-bind="+ip, "-client="+ip, "-data-dir="+dir).awaitReady()
+	p := startSingleServer(t, "-node=full", "-data-dir="+dir)
 	value := strings.Repeat("v", 400*1024)
 	acked := 0
 	for range 200 {
-		resp, err := p.do("PUT", fmt.Sprintf("/v1/kv/full/%03d", acked), value)
-		if err != nil || resp.status != 200 {
+		resp, err := p.Do("PUT", fmt.Sprintf("/v1/kv/full/%03d", acked), value)
+		if err != nil || resp.Status != 200 {
 			break
 		}
 		acked++
@@ -231,16 +223,15 @@ func TestFullDisk(t *testing.T) {
 	if acked == 0 || acked == 200 {
 		t.Fatalf("%d writes of 400 KiB were acknowledged on 40 MiB", acked)
 	}
-	if code := p.wait(); code != 1 || !strings.Contains(p.out.String(), "no space left") {
-		t.Errorf("exit %d; want exit 1 and a full disk error in the log:\n%s", code, p.out)
+	if code := p.Wait(t); code != 1 || !strings.Contains(p.Output(), "no space left") {
+		t.Errorf("exit %d; want exit 1 and a full disk error in the log:\n%s", code, p.Output())
 	}
 	growDisk(t, dir, "400m")
-	p.run()
-	p.awaitReady()
-	if keys := getJSON[[]string](p, "/v1/kv/full/?keys"); len(keys) < acked {
+	p.Start().AwaitReady()
+	if keys := process.GetJSON[[]string](p, "/v1/kv/full/?keys"); len(keys) < acked {
 		t.Errorf("only %d of %d acknowledged writes survived", len(keys), acked)
 	}
-	if got := p.mustDo(200, "GET", fmt.Sprintf("/v1/kv/full/%03d?raw", acked-1), ""); !bytes.Equal([]byte(got.body), []byte(value)) {
+	if got := p.MustDo(200, "GET", fmt.Sprintf("/v1/kv/full/%03d?raw", acked-1), ""); !bytes.Equal([]byte(got.Body), []byte(value)) {
 		t.Error("the last acknowledged value differs from what was written")
 	}
 }
@@ -250,18 +241,12 @@ func TestFullDisk(t *testing.T) {
 func TestAgentRetriesJoinAfterNameConflict(t *testing.T) {
 	t.Parallel()
 	original := startSingleServer(t, "-node=holder")
-	ip := reserveAddrs(t, 1)[0]
-	p := startAgent(t, ip, "-node=holder", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir(), "-retry-join="+original.ip, "-retry-interval=1s")
-	p.awaitLog("the name belongs to node")
-	p.awaitLog("choose a different name with -node")
-	original.awaitMemberCount(1)
-	original.kill()
-	original.args = append(original.args, "-node=server")
-	original.run()
-	eventually(t, func() string {
-		if got := memberNames(p, "", api.MemberAlive); !slices.Equal(got, []string{"holder", "server"}) {
-			return fmt.Sprint("live members: ", got)
-		}
-		return ""
-	})
+	p := process.StartAgent(t, "-node=holder", "-retry-join="+original.IP, "-retry-interval=1s")
+	p.AwaitLog("the name belongs to node")
+	p.AwaitLog("choose a different name with -node")
+	awaitMemberCount(original, 1)
+	original.Kill()
+	original.Args = append(original.Args, "-node=server")
+	original.Start()
+	awaitMembers(p, "", api.MemberAlive, "holder", "server")
 }

@@ -1,50 +1,34 @@
 package main
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+
+	"praetor/internal/dev/process"
 )
 
 // These tests cover how an agent behaves when it has no servers, when it meets another
 // datacenter, and when it has lost its node ID.
 
-func startClient(t *testing.T, join string, extraArgs ...string) *agentProcess {
-	t.Helper()
-	ip := reserveAddrs(t, 1)[0]
-	return startAgent(t, ip, append([]string{"-node=client", "-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(), "-retry-join=" + join}, extraArgs...)...)
-}
-
 func TestClientWithoutServersLeavesImmediately(t *testing.T) {
 	t.Parallel()
-	ip := reserveAddrs(t, 1)[0]
-	p := startAgent(t, ip, "-node=lone", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir())
-	eventually(t, func() string {
-		if resp, err := p.do("GET", "/v1/agent/self", ""); err != nil || resp.status != 200 {
-			return fmt.Sprint(err, resp)
-		}
-		return ""
-	})
-	p.signal(syscall.SIGINT)
-	if code := p.wait(); code != 0 || !strings.Contains(p.out.String(), "agent: left the cluster") {
-		t.Errorf("exit %d:\n%s", code, p.out)
+	p := process.StartAgent(t, "-node=lone")
+	p.AwaitHTTP()
+	p.Signal(syscall.SIGINT)
+	if code := p.Wait(t); code != 0 || !strings.Contains(p.Output(), "agent: left the cluster") {
+		t.Errorf("exit %d:\n%s", code, p.Output())
 	}
 }
 
 func TestAgentFromAnotherDatacenterCannotJoin(t *testing.T) {
 	t.Parallel()
 	server := startDevAgent(t)
-	foreign := startClient(t, server.ip, "-dc=mars")
-	eventually(t, func() string {
-		if !strings.Contains(foreign.out.String(), "different -datacenter") {
-			return "the rejected agent has not logged the reason"
-		}
-		return ""
-	})
-	if ms := getJSON[[]struct{ Name string }](server, "/v1/agent/members"); len(ms) != 1 {
+	foreign := startClient(t, server.IP, "-dc=mars")
+	foreign.AwaitLog("different -datacenter")
+	if ms := process.GetJSON[[]struct{ Name string }](server, "/v1/agent/members"); len(ms) != 1 {
 		t.Errorf("members: %v", ms)
 	}
 }
@@ -64,14 +48,13 @@ func TestServerRequiresNodeIDMatchingItsLog(t *testing.T) {
 		if err := change(); err != nil {
 			t.Fatal(err)
 		}
-		p.run()
-		if code := p.wait(); code != 1 || !strings.Contains(p.out.String(), "node-id") {
-			t.Errorf("exit %d:\n%s", code, p.out)
+		p.Start()
+		if code := p.Wait(t); code != 1 || !strings.Contains(p.Output(), "node-id") {
+			t.Errorf("exit %d:\n%s", code, p.Output())
 		}
 	}
 	if err := os.WriteFile(file, id, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p.run()
-	p.awaitReady()
+	p.Start().AwaitReady()
 }

@@ -16,18 +16,18 @@ func TestRestoreConsulSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := startDevAgent(t)
-	resp := p.mustDo(200, "PUT", "/v1/snapshot", string(archive))
+	resp := p.MustDo(200, "PUT", "/v1/snapshot", string(archive))
 	// Each note has the form "COUNT x DESCRIPTION".
-	if w := resp.header.Get("Warning"); !strings.Contains(w, " x ") {
+	if w := resp.Header.Get("Warning"); !strings.Contains(w, " x ") {
 		t.Errorf("Warning header = %q, want it to list the skipped data", w)
 	}
-	if got := p.mustDo(200, "GET", "/v1/kv/app/31-bytes?raw", "").body; got != strings.Repeat("a", 31) {
+	if got := p.MustDo(200, "GET", "/v1/kv/app/31-bytes?raw", "").Body; got != strings.Repeat("a", 31) {
 		t.Errorf("value = %q, want 31 a's", got)
 	}
-	if got := p.mustDo(200, "GET", "/v1/health/service/postgres", "").body; !strings.Contains(got, "postgres-1") {
+	if got := p.MustDo(200, "GET", "/v1/health/service/postgres", "").Body; !strings.Contains(got, "postgres-1") {
 		t.Errorf("service postgres is missing: %s", got)
 	}
-	if got := p.mustDo(200, "GET", "/v1/catalog/node/dev", "").body; !strings.Contains(got, `"ID":"consul"`) {
+	if got := p.MustDo(200, "GET", "/v1/catalog/node/dev", "").Body; !strings.Contains(got, `"ID":"consul"`) {
 		t.Errorf("the restoring server is missing from the catalog: %s", got)
 	}
 }

@@ -10,26 +10,27 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"praetor/internal/dev/process"
 )
 
 // stoppedServerWithData starts a server, writes 50 keys, kills it, and returns it with
 // its data directory.
-func stoppedServerWithData(t *testing.T) (p *agentProcess, dir string) {
+func stoppedServerWithData(t *testing.T) (p *process.Agent, dir string) {
 	t.Helper()
-	ip := reserveAddrs(t, 1)[0]
 	dir = t.TempDir()
-	p = startAgent(t, ip, "-server", "-bootstrap", "-node=lone", "-bind="+ip, "-client="+ip, "-data-dir="+dir).awaitReady()
+	p = startSingleServer(t, "-node=lone", "-data-dir="+dir)
 	for i := range 50 {
-		p.mustDo(200, "PUT", fmt.Sprintf("/v1/kv/k%02d", i), strings.Repeat("v", 100))
+		p.MustDo(200, "PUT", fmt.Sprintf("/v1/kv/k%02d", i), strings.Repeat("v", 100))
 	}
-	p.kill()
+	p.Kill()
 	return p, dir
 }
 
 // startOnCopy copies the server's data directory, applies change to the newest log
 // segment in the copy, and starts the server on it. It returns the new process and the
 // segment's path.
-func startOnCopy(t *testing.T, p *agentProcess, dir string, change func([]byte) []byte) (*agentProcess, string) {
+func startOnCopy(t *testing.T, p *process.Agent, dir string, change func([]byte) []byte) (*process.Agent, string) {
 	t.Helper()
 	file, b := newestSegment(t, dir)
 	copyDir := t.TempDir()
@@ -40,9 +41,9 @@ func startOnCopy(t *testing.T, p *agentProcess, dir string, change func([]byte) 
 	if err := os.WriteFile(file, change(b), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	args := slices.Clone(p.args)
+	args := slices.Clone(p.Args)
 	args[slices.Index(args, "-data-dir="+dir)] = "-data-dir=" + copyDir
-	return startAgent(t, p.ip, args...), file
+	return (&process.Agent{T: t, IP: p.IP, Args: args}).Start(), file
 }
 
 // newestSegment returns the path and contents of the newest log segment.
@@ -82,6 +83,11 @@ var keyNamePattern = regexp.MustCompile(`k\d\d`)
 func TestServerRepairsTornLogTail(t *testing.T) {
 	t.Parallel()
 	p, dir := stoppedServerWithData(t)
+	// A torn record was never committed. If the server ran for long enough to note in this
+	// file that the last record was, it would rightly refuse to serve without that record.
+	if err := os.RemoveAll(filepath.Join(dir, "raft", "committed")); err != nil {
+		t.Fatal(err)
+	}
 	_, intact := newestSegment(t, dir)
 	from, end := lastRecord(intact)
 	nextRecord := (end + 31) &^ 31
@@ -105,18 +111,17 @@ func TestServerRepairsTornLogTail(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p, _ := startOnCopy(t, p, dir, func([]byte) []byte { return c.bytes })
-			p.awaitReady()
-			keys := getJSON[[]string](p, "/v1/kv/?keys")
+			p.AwaitReady()
+			keys := process.GetJSON[[]string](p, "/v1/kv/?keys")
 			if want := 50 - len(keyNamePattern.FindAll(c.lost, -1)); len(keys) != want {
 				t.Errorf("got %d keys, want %d", len(keys), want)
 			}
-			p.awaitLog("repaired")
-			p.mustDo(200, "PUT", "/v1/kv/later", "after repair")
-			p.kill()
-			p.run()
-			p.awaitReady()
-			p.mustDo(200, "GET", "/v1/kv/later", "")
-			if strings.Contains(p.out.String(), "repaired") {
+			p.AwaitLog("repaired")
+			p.MustDo(200, "PUT", "/v1/kv/later", "after repair")
+			p.Kill()
+			p.Start().AwaitReady()
+			p.MustDo(200, "GET", "/v1/kv/later", "")
+			if strings.Contains(p.Output(), "repaired") {
 				t.Error("the next start repaired the log again")
 			}
 		})
@@ -138,10 +143,10 @@ func TestServerWithCorruptLogFailsWithAdvice(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, file := startOnCopy(t, p, dir, func(b []byte) []byte { b[offset] ^= 0x40; return b })
-			if code := p.wait(); code != 1 {
+			if code := p.Wait(t); code != 1 {
 				t.Errorf("exit code %d, want 1", code)
 			}
-			out := p.out.String()
+			out := p.Output()
 			for _, want := range []string{filepath.Base(file), "offset", "data directory"} {
 				if !strings.Contains(out, want) {
 					t.Errorf("output does not contain %q:\n%s", want, out)

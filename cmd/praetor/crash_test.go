@@ -2,73 +2,22 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"praetor/api"
+	"praetor/internal/dev/process"
 	"praetor/internal/dev/testdepth"
 )
-
-// startCluster starts n servers that discover each other through gossip.
-func startCluster(t testing.TB, n int, extraArgs ...string) []*agentProcess {
-	t.Helper()
-	return startClusterWithBinary(t, "", n, extraArgs...)
-}
-
-// startClusterWithBinary is like startCluster but runs the given binary.
-func startClusterWithBinary(t testing.TB, binary string, n int, extraArgs ...string) []*agentProcess {
-	t.Helper()
-	ips := reserveAddrs(t, n)
-	ps := make([]*agentProcess, n)
-	if !electionsExpected(t) {
-		extraArgs = append([]string{slowElections}, extraArgs...)
-	}
-	for i, ip := range ips {
-		args := []string{"-server", fmt.Sprintf("-bootstrap-expect=%d", n), "-node=" + fmt.Sprintf("s%d", i+1),
-			"-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(), "-retry-join=" + ips[0], "-retry-join=" + ips[1]}
-		ps[i] = startProcess(t, &agentProcess{t: t, ip: ip, binary: binary, args: append(args, extraArgs...)})
-	}
-	for _, p := range ps {
-		p.awaitReady()
-	}
-	return ps
-}
-
-// awaitLeader waits for a leader and returns its process.
-func awaitLeader(t testing.TB, ps []*agentProcess) *agentProcess {
-	t.Helper()
-	var leader *agentProcess
-	eventually(t, func() string {
-		for _, p := range ps {
-			resp, err := p.do("GET", "/v1/status/leader", "")
-			if err != nil {
-				continue
-			}
-			for _, q := range ps {
-				if strings.Contains(resp.body, q.ip+":") {
-					leader = q
-					return ""
-				}
-			}
-		}
-		return "no leader"
-	})
-	return leader
-}
-
-// except returns a copy of ps without the excluded process.
-func except(ps []*agentProcess, excluded *agentProcess) []*agentProcess {
-	return slices.DeleteFunc(slices.Clone(ps), func(p *agentProcess) bool { return p == excluded })
-}
 
 // kvWriter writes keys sequentially to any server that accepts them, and records which
 // writes were acknowledged and when.
 type kvWriter struct {
-	servers  []*agentProcess
+	servers  process.Cluster
 	stop     chan struct{}
 	done     sync.WaitGroup
 	next     int
@@ -78,7 +27,7 @@ type kvWriter struct {
 	ackCount atomic.Int64
 }
 
-func startWriter(ps []*agentProcess) *kvWriter {
+func startWriter(ps process.Cluster) *kvWriter {
 	w := &kvWriter{servers: ps, stop: make(chan struct{})}
 	w.done.Add(1)
 	go w.run()
@@ -96,8 +45,8 @@ func (w *kvWriter) run() {
 			return
 		case <-pace.C:
 		}
-		resp, err := w.servers[target].do("PUT", fmt.Sprintf("/v1/kv/w/%06d", w.next), fmt.Sprint(w.next))
-		if err != nil || resp.status != 200 {
+		resp, err := w.servers[target].Do("PUT", fmt.Sprintf("/v1/kv/w/%06d", w.next), fmt.Sprint(w.next))
+		if err != nil || resp.Status != 200 {
 			target = (target + 1) % len(w.servers)
 			continue // the outcome is unknown, so retry the same write
 		}
@@ -113,7 +62,7 @@ func (w *kvWriter) run() {
 // timeToNextWrite returns the time from since until the next acknowledged write.
 func (w *kvWriter) timeToNextWrite(t testing.TB, since time.Time) (gap time.Duration) {
 	t.Helper()
-	eventually(t, func() string {
+	process.Eventually(t, func() string {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		i, _ := slices.BinarySearchFunc(w.ackTimes, since, time.Time.Compare)
@@ -133,14 +82,14 @@ func (w *kvWriter) verify(t testing.TB) {
 	close(w.stop)
 	w.done.Wait()
 	for _, p := range w.servers {
-		p.awaitReady()
+		p.AwaitReady()
 		found := map[string]bool{}
-		for _, k := range getJSON[[]string](p, "/v1/kv/w/?keys") {
+		for _, k := range process.GetJSON[[]string](p, "/v1/kv/w/?keys") {
 			found[k] = true
 		}
 		for _, n := range w.acked {
 			if !found[fmt.Sprintf("w/%06d", n)] {
-				t.Errorf("write %d was acknowledged but is missing on %s", n, p.ip)
+				t.Errorf("write %d was acknowledged but is missing on %s", n, p.IP)
 			}
 		}
 	}
@@ -159,18 +108,17 @@ func rounds(normal, full int) int { return testdepth.Pick(normal, normal, full) 
 // while a client writes. No acknowledged write may be lost.
 func TestLeaderKilledRepeatedly(t *testing.T) {
 	t.Parallel()
-	expectElections(t, "kills the leader")
-	ps := startCluster(t, 3)
+	process.ExpectElections(t, "kills the leader")
+	ps := process.StartCluster(t, 3)
 	w := startWriter(ps)
 	var gaps []time.Duration
 	for range rounds(2, 20) {
 		w.awaitWrites(t, 20)
-		leader := awaitLeader(t, ps)
+		leader := ps.AwaitLeader()
 		killed := time.Now()
-		leader.kill()
+		leader.Kill()
 		gaps = append(gaps, w.timeToNextWrite(t, killed))
-		leader.run()
-		leader.awaitReady()
+		leader.Start().AwaitReady()
 	}
 	w.verify(t)
 	t.Logf("gap to the next accepted write, %d kills: median %v, longest %v", len(gaps), median(gaps), gaps[len(gaps)-1].Round(time.Millisecond))
@@ -180,21 +128,21 @@ func TestLeaderKilledRepeatedly(t *testing.T) {
 // to take over.
 func TestAllServersKilledAtOnce(t *testing.T) {
 	t.Parallel()
-	expectElections(t, "kills every server")
-	ps := startCluster(t, 3)
+	process.ExpectElections(t, "kills every server")
+	ps := process.StartCluster(t, 3)
 	w := startWriter(ps)
 	var gaps []time.Duration
 	for range rounds(1, 5) {
 		w.awaitWrites(t, 20)
 		for _, p := range ps {
-			p.signal(9) // SIGKILL them all before waiting for any
+			p.Signal(os.Kill) // kill them all before waiting for any
 		}
 		for _, p := range ps {
-			p.kill()
+			p.Kill()
 		}
 		restarted := time.Now()
 		for _, p := range ps {
-			p.run()
+			p.Start()
 		}
 		gaps = append(gaps, w.timeToNextWrite(t, restarted))
 	}
@@ -210,50 +158,17 @@ func TestFollowerCatchesUpFromSnapshot(t *testing.T) {
 	if testdepth.Full() {
 		writes, limits = 20_000, "-hcl=raft_snapshot_threshold = 16384" // the default
 	}
-	ps := startCluster(t, 3, limits, `-hcl=raft_snapshot_interval = "1ms"`)
-	leader := awaitLeader(t, ps)
-	follower := except(ps, leader)[0]
-	follower.kill()
+	ps := process.StartCluster(t, 3, limits, `-hcl=raft_snapshot_interval = "1ms"`)
+	leader := ps.AwaitLeader()
+	follower := ps.Except(leader)[0]
+	follower.Kill()
 	// The leader retains its log for a follower that has responded recently.
-	leader.awaitMembers("", api.MemberFailed, follower.flagValue("node"))
-	writeKeys(t, leader, writes)
-	leader.awaitLog("compacts up to")
-	follower.run()
+	awaitMembers(leader, "", api.MemberFailed, follower.Flag("node"))
+	writeKeys(t, leader, writes, 64, " is the value")
+	leader.AwaitLog("compacts up to")
+	follower.Start()
 	restarted := time.Now()
-	eventually(t, func() string {
-		resp, err := follower.do("GET", fmt.Sprintf("/v1/kv/fill/%06d?stale", writes-1), "")
-		if err != nil || resp.status != 200 {
-			return fmt.Sprint("not caught up: ", err, resp.status)
-		}
-		return ""
-	})
-	follower.awaitLog("restores snapshot")
+	follower.AwaitResponse(200, "", "GET", fmt.Sprintf("/v1/kv/fill/%06d?stale", writes-1), "")
+	follower.AwaitLog("restores snapshot")
 	t.Logf("caught up with %d writes %v after its start", writes, time.Since(restarted).Round(time.Millisecond))
-}
-
-// writeKeys writes n keys concurrently.
-func writeKeys(t *testing.T, p *agentProcess, n int) {
-	t.Helper()
-	client := pooledClient(64)
-	var next atomic.Int64
-	var failed atomic.Pointer[string]
-	var wg sync.WaitGroup
-	for range 64 {
-		wg.Go(func() {
-			for failed.Load() == nil {
-				i := int(next.Add(1)) - 1
-				if i >= n {
-					return
-				}
-				if err := put(client, p.ip, fmt.Sprintf("fill/%06d", i)); err != nil {
-					s := err.Error()
-					failed.Store(&s)
-				}
-			}
-		})
-	}
-	wg.Wait()
-	if s := failed.Load(); s != nil {
-		t.Fatal(*s)
-	}
 }

@@ -74,5 +74,5 @@ func TestCertCreateWarnsAboutServerName(t *testing.T) {
 func TestDeniedWatchIsLogged(t *testing.T) {
 	d := newCADir(t)
 	d.write("watch.hcl", `acl { enabled = true, default_policy = "deny" }`, `watches = [{ type = "key", key = "a", args = ["true"] }]`)
-	startSingleServer(t, "-config-file="+d.path("watch.hcl")).awaitLog("a watch is denied")
+	startSingleServer(t, "-config-file="+d.path("watch.hcl")).AwaitLog("a watch is denied")
 }

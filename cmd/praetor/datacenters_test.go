@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"praetor/internal/dev/process"
 )
 
 // fastWANGossip is like fastGossip, for the WAN pool.
@@ -11,14 +13,10 @@ const fastWANGossip = `-hcl=gossip_wan { probe_interval = "200ms" probe_timeout 
 // Two datacenters join, separate and rejoin. Then one of them is lost permanently.
 func TestDatacenterJoinLeaveAndForceLeave(t *testing.T) {
 	t.Parallel()
-	ips := reserveAddrs(t, 3)
-	args := func(i int, extraArgs ...string) []string {
-		return append([]string{"-server", "-bind=" + ips[i], "-client=" + ips[i], "-data-dir=" + t.TempDir(), fastWANGossip}, extraArgs...)
-	}
-	startAgent(t, ips[0], args(0, "-bootstrap", "-node=s1")...)
-	startAgent(t, ips[1], args(1, "-retry-join="+ips[0], "-node=s2")...)
-	remote := startAgent(t, ips[2], args(2, "-bootstrap", "-node=s4", "-datacenter=dc2", "-retry-join-wan="+ips[0])...)
-	env := []string{"CONSUL_HTTP_ADDR=" + ips[1] + ":8500"}
+	s1 := process.StartAgent(t, "-server", fastWANGossip, "-bootstrap", "-node=s1")
+	s2 := process.StartAgent(t, "-server", fastWANGossip, "-retry-join="+s1.IP, "-node=s2")
+	remote := startSingleServer(t, fastWANGossip, "-node=s4", "-datacenter=dc2", "-retry-join-wan="+s1.IP)
+	env := []string{"CONSUL_HTTP_ADDR=" + s2.IP + ":8500"}
 	run := func(args ...string) string {
 		stdout, stderr, code := runCLIWithEnv(t, env, args...)
 		if code != 0 {
@@ -28,7 +26,7 @@ func TestDatacenterJoinLeaveAndForceLeave(t *testing.T) {
 	}
 	expect := func(want string, args ...string) {
 		t.Helper()
-		eventually(t, func() string {
+		process.Eventually(t, func() string {
 			if got := run(args...); !strings.Contains(got, want) {
 				return "got: " + got
 			}
@@ -36,8 +34,8 @@ func TestDatacenterJoinLeaveAndForceLeave(t *testing.T) {
 		})
 	}
 	expect("dc1\ndc2\n", "catalog", "datacenters")
-	eventually(t, func() string {
-		if got := remote.mustDo(200, "GET", "/v1/operator/usage?global", "").body; strings.Count(got, `"Nodes"`) != 2 {
+	process.Eventually(t, func() string {
+		if got := remote.MustDo(200, "GET", "/v1/operator/usage?global", "").Body; strings.Count(got, `"Nodes"`) != 2 {
 			return "want usage for both datacenters, got " + got
 		}
 		return ""
@@ -51,16 +49,16 @@ func TestDatacenterJoinLeaveAndForceLeave(t *testing.T) {
 	if got := run("leave", "-wan"); !strings.Contains(got, "left the WAN pool") {
 		t.Errorf("leave -wan: %s", got)
 	}
-	eventually(t, func() string {
+	process.Eventually(t, func() string {
 		if got := run("catalog", "datacenters"); got != "dc1\n" {
 			return "want only dc1, got " + got
 		}
 		return ""
 	})
-	expect("Successfully joined", "join", "-wan", ips[2])
+	expect("Successfully joined", "join", "-wan", remote.IP)
 	expect("s4.dc2", "members", "-wan", "-status=alive")
 
-	remote.kill()
+	remote.Kill()
 	expect("s4.dc2", "members", "-wan", "-status=failed")
 	if got := run("force-leave", "-prune", "-datacenter=dc2"); got != "Forced s4.dc2 to leave\n" {
 		t.Errorf("force-leave of a datacenter: %s", got)

@@ -228,8 +228,8 @@ func TestZeroAndNegativeValuesOverHTTP(t *testing.T) {
 		`"Weights": {"Passing": 70000}`:                                             400,
 		`"Check": {"TTL": "-3s"}`:                                                   400,
 		`"Check": {"TTL": "5s", "DeregisterCriticalServiceAfter": "-1s"}`:           200,
-		`"Check": {"TCP": "` + p.ip + `:8500", "Interval": "1s", "Timeout": "-1s"}`: 200,
+		`"Check": {"TCP": "` + p.IP + `:8500", "Interval": "1s", "Timeout": "-1s"}`: 200,
 	} {
-		p.mustDo(status, "PUT", "/v1/agent/service/register", `{"Name": "web", `+fields+`}`)
+		p.MustDo(status, "PUT", "/v1/agent/service/register", `{"Name": "web", `+fields+`}`)
 	}
 }

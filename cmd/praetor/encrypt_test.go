@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"praetor/api"
+	"praetor/internal/dev/process"
 )
 
 // newGossipKey generates a gossip key with the keygen command.
@@ -24,27 +25,21 @@ func newGossipKey(t *testing.T) string {
 
 // startThreeServers starts three servers with args and waits until each sees three live
 // members in both pools. A key change covers only the members that a server knows.
-func startThreeServers(t *testing.T, args ...string) []*agentProcess {
+func startThreeServers(t *testing.T, args ...string) process.Cluster {
 	t.Helper()
-	ps := startCluster(t, 3, args...)
+	ps := process.StartCluster(t, 3, args...)
 	for _, p := range ps {
-		p.awaitMemberCount(3)
-		p.awaitAllInWAN()
+		awaitMemberCount(p, 3)
+		awaitMembers(p, "?wan=1", api.MemberAlive, "s1.dc1", "s2.dc1", "s3.dc1")
 	}
 	return ps
 }
 
-// awaitAllInWAN waits until the server sees all three servers alive in the WAN pool.
-func (p *agentProcess) awaitAllInWAN() {
-	p.t.Helper()
-	p.awaitMembers("?wan=1", api.MemberAlive, "s1.dc1", "s2.dc1", "s3.dc1")
-}
-
 // awaitMemberCount waits until the agent sees exactly n members, all of them alive.
-func (p *agentProcess) awaitMemberCount(n int) {
-	p.t.Helper()
-	eventually(p.t, func() string {
-		ms := getJSON[[]api.Member](p, "/v1/agent/members")
+func awaitMemberCount(p *process.Agent, n int) {
+	p.T.Helper()
+	process.Eventually(p.T, func() string {
+		ms := process.GetJSON[[]api.Member](p, "/v1/agent/members")
 		for _, m := range ms {
 			if m.Status != api.MemberAlive {
 				return fmt.Sprintf("%s is %v", m.Name, m.Status)
@@ -62,22 +57,21 @@ func TestAgentWithWrongKeyCannotJoin(t *testing.T) {
 	t.Parallel()
 	key := newGossipKey(t)
 	server := startThreeServers(t, "-encrypt="+key)[0]
-	server.awaitLog("Encrypted: true")
+	server.AwaitLog("Encrypted: true")
 	for name, args := range map[string][]string{"another-key": {"-encrypt=" + newGossipKey(t)}, "no-key": nil} {
-		ip := reserveAddrs(t, 1)[0]
-		p := startAgent(t, ip, append([]string{"-node=" + name, "-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(),
-			"-retry-join=" + server.ip, "-retry-interval=1s", "-retry-max=2"}, args...)...)
-		if code := p.wait(); code != exitFailed {
+		p := process.StartAgent(t, append([]string{"-node=" + name,
+			"-retry-join=" + server.IP, "-retry-interval=1s", "-retry-max=2"}, args...)...)
+		if code := p.Wait(t); code != exitFailed {
 			t.Errorf("%s: exit code %d", name, code)
 		}
-		if !strings.Contains(p.out.String(), "-encrypt key or version") {
-			t.Errorf("%s did not log the reason:\n%s", name, p.out)
+		if !strings.Contains(p.Output(), "-encrypt key or version") {
+			t.Errorf("%s did not log the reason:\n%s", name, p.Output())
 		}
 	}
-	server.awaitLog("different -encrypt key")
-	server.awaitLog("requires encryption")
-	server.awaitMemberCount(3)
-	if strings.Contains(server.out.String(), key) {
+	server.AwaitLog("different -encrypt key")
+	server.AwaitLog("requires encryption")
+	awaitMemberCount(server, 3)
+	if strings.Contains(server.Output(), key) {
 		t.Error("the key is in the server's log")
 	}
 }
@@ -88,31 +82,31 @@ func TestStoredGossipKeyIsPrivateAndReused(t *testing.T) {
 	t.Parallel()
 	key := newGossipKey(t)
 	ps := startThreeServers(t, "-encrypt="+key)
-	file := filepath.Join(ps[1].flagValue("data-dir"), "serf", "local.keyring")
+	file := filepath.Join(ps[1].Flag("data-dir"), "serf", "local.keyring")
 	b, err := os.ReadFile(file)
 	info, _ := os.Stat(file)
 	if err != nil || string(b) != `["`+key+`"]` || info.Mode().Perm() != 0o600 {
 		t.Fatalf("%q, %v, %v", b, err, info)
 	}
-	ps[1].kill()
+	ps[1].Kill()
 	// Replace -encrypt with a flag that has no effect.
-	for i, a := range ps[1].args {
+	for i, a := range ps[1].Args {
 		if strings.HasPrefix(a, "-encrypt=") {
-			ps[1].args[i] = "-log-level=info"
+			ps[1].Args[i] = "-log-level=info"
 		}
 	}
-	ps[1].run()
-	ps[1].awaitReady()
+	ps[1].Start()
+	ps[1].AwaitReady()
 	for _, p := range ps {
-		p.awaitMemberCount(3)
+		awaitMemberCount(p, 3)
 	}
 }
 
-// keyring runs the keyring command against the agent and returns its output and exit
+// runKeyring runs the keyring command against the agent and returns its output and exit
 // code.
-func (p *agentProcess) keyring(args ...string) (out string, code int) {
-	p.t.Helper()
-	stdout, stderr, code := runCLI(p.t, append([]string{"keyring", "-http-addr=" + p.ip + ":8500"}, args...)...)
+func runKeyring(p *process.Agent, args ...string) (out string, code int) {
+	p.T.Helper()
+	stdout, stderr, code := runCLI(p.T, append([]string{"keyring", p.AddrFlag()}, args...)...)
 	return stdout + stderr, code
 }
 
@@ -125,7 +119,7 @@ func TestKeyringCommand(t *testing.T) {
 	ps := startThreeServers(t, d.write("gossip.json", fastGossip), fastWANGossip, "-encrypt="+old)
 	expect := func(wantCode int, step string, texts ...string) {
 		t.Helper()
-		out, code := ps[0].keyring(step)
+		out, code := runKeyring(ps[0], step)
 		missing := func(text string) bool { return !strings.Contains(out, text) }
 		if code != wantCode || slices.ContainsFunc(texts, missing) {
 			t.Fatalf("%.10s: exit %d, want %d and %q in %s", step, code, wantCode, texts, out)
@@ -142,16 +136,16 @@ func TestKeyringCommand(t *testing.T) {
 	expect(0, "-list", fmt.Sprintf("\ndc1 (LAN):\n  %s [3/3], primary on 3\n\nWAN:\n  %[1]s [3/3], primary on 3\n", key))
 	for _, p := range ps {
 		for _, file := range []string{"local.keyring", "remote.keyring"} {
-			if b, err := os.ReadFile(filepath.Join(p.flagValue("data-dir"), "serf", file)); string(b) != `["`+key+`"]` {
-				t.Errorf("%s stores %q in %s (error %v), want only the newest key", p.ip, b, file, err)
+			if b, err := os.ReadFile(filepath.Join(p.Flag("data-dir"), "serf", file)); string(b) != `["`+key+`"]` {
+				t.Errorf("%s stores %q in %s (error %v), want only the newest key", p.IP, b, file, err)
 			}
 		}
 	}
 
 	// A key change covers the WAN pool too, so both pools must agree on who is down.
-	ps[2].kill()
-	ps[0].awaitMembers("", api.MemberFailed, "s3")
-	ps[0].awaitMembers("?wan=1", api.MemberFailed, "s3.dc1")
+	ps[2].Kill()
+	awaitMembers(ps[0], "", api.MemberFailed, "s3")
+	awaitMembers(ps[0], "?wan=1", api.MemberFailed, "s3.dc1")
 	d.write("next.key", next, "")
 	expect(0, "-install=@"+d.path("next.key"), "unreachable: s3")
 	expect(0, "-use="+next, "unreachable: s3")
@@ -162,10 +156,9 @@ func TestKeyringCommand(t *testing.T) {
 // accident.
 func TestNoKeyringWithoutEncryption(t *testing.T) {
 	t.Parallel()
-	ip := reserveAddrs(t, 1)[0]
-	p := startAgent(t, ip, "-dev", "-bind="+ip, "-client="+ip).awaitReady()
+	p := process.StartAgent(t, "-dev").AwaitReady()
 	for _, step := range []string{"-list", "-install=" + newGossipKey(t)} {
-		if out, code := p.keyring(step); code != 1 || !strings.Contains(out, "gossip is not encrypted in this cluster") {
+		if out, code := runKeyring(p, step); code != 1 || !strings.Contains(out, "gossip is not encrypted in this cluster") {
 			t.Errorf("%.10s: exit %d: %s", step, code, out)
 		}
 	}

@@ -5,6 +5,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -13,26 +14,26 @@ import (
 	"testing"
 	"time"
 
+	"praetor/internal/dev/process"
 	"praetor/internal/dev/testdepth"
 )
 
 // startLock starts `praetor lock` and waits until it holds the lock. The locked command
-// writes its own process ID and that of a child to a file; pids returns them.
-func startLock(t testing.TB, p *agentProcess, key string, extraArgs ...string) (lockCmd *backgroundCmd, pids func() []int) {
+// writes its own process ID and that of a child to a file; the second result reads them.
+func startLock(t testing.TB, p *process.Agent, key string, args ...string) (*process.Process, func() []int) {
 	t.Helper()
-	return startLockUnder(t, nil, p, key, extraArgs...)
+	return startLockUnder(t, nil, p, key, args...)
 }
 
 // startLockUnder is like startLock but runs praetor under a wrapper such as nohup.
-func startLockUnder(t testing.TB, wrapper []string, p *agentProcess, key string, extraArgs ...string) (lockCmd *backgroundCmd, pids func() []int) {
+func startLockUnder(t testing.TB, wrapper []string, p *process.Agent, key string, extraArgs ...string,
+) (lockCmd *process.Process, pids func() []int) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "pids")
 	line := fmt.Sprintf("sleep 600 & echo $$ $! > %s; wait", file)
-	lockCmd = newBackgroundCmd(t, slices.Concat([]string{"lock", "-http-addr=" + p.ip + ":8500"}, extraArgs, []string{key, line})...)
-	if wrapper != nil {
-		lockCmd.cmd.Path, lockCmd.cmd.Args = wrapper[0], slices.Concat(wrapper, lockCmd.cmd.Args)
-	}
-	lockCmd.start(t)
+	lock := []string{process.Binary(t), "lock", p.AddrFlag()}
+	argv := slices.Concat(wrapper, lock, extraArgs, []string{key, line})
+	lockCmd = process.Background(t, exec.Command(argv[0], argv[1:]...))
 	pids = func() (list []int) {
 		b, _ := os.ReadFile(file)
 		for _, f := range strings.Fields(string(b)) {
@@ -41,9 +42,9 @@ func startLockUnder(t testing.TB, wrapper []string, p *agentProcess, key string,
 		}
 		return list
 	}
-	eventually(t, func() string {
+	process.Eventually(t, func() string {
 		if len(pids()) != 2 {
-			return "the command has not started: " + lockCmd.out.String()
+			return "the command has not started: " + lockCmd.Output()
 		}
 		return ""
 	})
@@ -62,8 +63,8 @@ func livePIDs(pids []int) (list []int) {
 }
 
 // lockHolder returns the session that holds a lock, or "".
-func lockHolder(t testing.TB, p *agentProcess, key string) string {
-	out, _, _ := runCLI(t, "kv", "get", "-detailed", "-http-addr="+p.ip+":8500", key+"/.lock")
+func lockHolder(t testing.TB, p *process.Agent, key string) string {
+	out, _, _ := runCLI(t, "kv", "get", "-detailed", p.AddrFlag(), key+"/.lock")
 	for line := range strings.Lines(out) {
 		if session, ok := strings.CutPrefix(line, "Session"); ok {
 			return strings.TrimSpace(session)
@@ -72,17 +73,25 @@ func lockHolder(t testing.TB, p *agentProcess, key string) string {
 	return ""
 }
 
-func TestCommandsThroughEveryAgent(t *testing.T) {
-	t.Parallel()
-	ps := startCluster(t, 3)
-	client := startClient(t, ps[0].ip).awaitReady()
-	all := append(ps[:3:3], client)
-	eventually(t, func() string {
-		if out, _, _ := runCLI(t, "catalog", "nodes", "-http-addr="+client.ip+":8500"); strings.Count(out, "\n") != 5 {
+// startServersAndClient starts three servers and a client agent, in that order, and waits
+// until all are in the catalog.
+func startServersAndClient(t *testing.T) process.Cluster {
+	t.Helper()
+	servers := process.StartCluster(t, 3)
+	client := startClient(t, servers[0].IP).AwaitReady()
+	process.Eventually(t, func() string {
+		if out, _, _ := runCLI(t, "catalog", "nodes", client.AddrFlag()); strings.Count(out, "\n") != 5 {
 			return "not all nodes are in the catalog: " + out
 		}
 		return ""
 	})
+	return append(servers, client)
+}
+
+func TestCommandsThroughEveryAgent(t *testing.T) {
+	t.Parallel()
+	all := startServersAndClient(t)
+	client := all[3]
 	t.Run("through every agent", func(t *testing.T) {
 		for _, p := range testdepth.Pick(nil, all[2:], all) { // at least a server and the client
 			testBasicCommands(t, p)
@@ -96,19 +105,17 @@ func TestCommandsThroughEveryAgent(t *testing.T) {
 	t.Run("lock passes terminal input to its command", func(t *testing.T) { testLockTerminalInput(t, client) })
 	t.Run("killing lock kills its command", func(t *testing.T) {
 		lockCmd, pids := startLock(t, client, "killed")
-		_ = lockCmd.cmd.Process.Kill()
-		eventually(t, func() string { return checkExited(pids()[:1]) })
-		_ = syscall.Kill(pids()[1], syscall.SIGKILL) // the grandchild would keep the output open
-		<-lockCmd.done
+		lockCmd.Signal(syscall.SIGKILL)
+		process.Eventually(t, func() string { return checkExited(pids()[:1]) })
+		_ = syscall.Kill(pids()[1], syscall.SIGKILL) // the kernel does not kill the grandchild
 	})
-	t.Run("holders do not overlap during leader failover", func(t *testing.T) { testLockLeaderFailover(t, all) })
 }
 
 func TestLockCommandExitsBeforeNextHolderStarts(t *testing.T) {
 	t.Parallel()
 	server := startSingleServer(t)
-	client := startClient(t, server.ip).awaitReady()
-	server.awaitText("/v1/health/node/client", "passing") // a session requires a registered node
+	client := startClient(t, server.IP).AwaitReady()
+	awaitText(server, "/v1/health/node/client", "passing") // a session requires a registered node
 	testLockAgentDies(t, server, client)
 }
 
@@ -122,13 +129,13 @@ func checkExited(pids []int) string {
 }
 
 // testLocksAndSessions exercises locks, semaphores and sessions against an agent.
-func testLocksAndSessions(t *testing.T, p *agentProcess) {
-	addrFlag := "-http-addr=" + p.ip + ":8500"
+func testLocksAndSessions(t *testing.T, p *process.Agent) {
+	addrFlag := p.AddrFlag()
 	mustRun := func(code int, want string, args ...string) string {
 		t.Helper()
 		out, stderr, got := runCLI(t, args...)
 		if got != code || !strings.Contains(out+stderr, want) {
-			t.Errorf("%s: %q: exit %d, want %d and %q\n%s%s", p.ip, args, got, code, want, out, stderr)
+			t.Errorf("%s: %q: exit %d, want %d and %q\n%s%s", p.IP, args, got, code, want, out, stderr)
 		}
 		return strings.TrimSpace(out)
 	}
@@ -155,7 +162,7 @@ func testLocksAndSessions(t *testing.T, p *agentProcess) {
 	mustRun(1, "", "session", "renew", addrFlag, id)
 	mustRun(0, "Success", "kv", "delete", addrFlag, "-recurse", "byhand")
 	if out, _, _ := runCLI(t, "kv", "get", addrFlag, "-keys", "-separator="); out != "" {
-		t.Errorf("%s: keys were left behind:\n%s", p.ip, out)
+		t.Errorf("%s: keys were left behind:\n%s", p.IP, out)
 	}
 }
 
@@ -168,34 +175,34 @@ func ignoredSignals() string {
 	return "SigIgn:" + line
 }
 
-func testLockSessionDestroyed(t *testing.T, p *agentProcess) {
+func testLockSessionDestroyed(t *testing.T, p *process.Agent) {
 	for _, slots := range []string{"1", "2"} {
 		key := "destroyed" + slots
 		lockCmd, pids := startLock(t, p, key, "-n="+slots)
-		out, _, _ := runCLI(t, "session", "list", "-http-addr="+p.ip+":8500")
+		out, _, _ := runCLI(t, "session", "list", p.AddrFlag())
 		var id string
 		for line := range strings.Lines(out) {
 			if strings.Contains(line, key) {
 				id = strings.Fields(line)[0]
 			}
 		}
-		runCLI(t, "session", "destroy", "-http-addr="+p.ip+":8500", id)
-		if code := lockCmd.wait(t); code != 1 || !strings.Contains(lockCmd.out.String(), "Lock lost") {
-			t.Errorf("-n=%s: exit %d: %s", slots, code, &lockCmd.out)
+		runCLI(t, "session", "destroy", p.AddrFlag(), id)
+		if code := lockCmd.Wait(t); code != 1 || !strings.Contains(lockCmd.Output(), "Lock lost") {
+			t.Errorf("-n=%s: exit %d: %s", slots, code, lockCmd.Output())
 		}
-		eventually(t, func() string { return checkExited(pids()) })
+		process.Eventually(t, func() string { return checkExited(pids()) })
 	}
 }
 
-func testLockInterrupted(t *testing.T, p *agentProcess) {
+func testLockInterrupted(t *testing.T, p *process.Agent) {
 	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGQUIT} { // Ctrl-C and Ctrl-\
 		name := fmt.Sprint("interrupted", int(sig))
 		lockCmd, pids := startLock(t, p, name)
-		_ = lockCmd.cmd.Process.Signal(sig)
-		if code := lockCmd.wait(t); code != 0 {
-			t.Errorf("%v: exit %d: %s", sig, code, &lockCmd.out)
+		lockCmd.Signal(sig)
+		if code := lockCmd.Wait(t); code != 0 {
+			t.Errorf("%v: exit %d: %s", sig, code, lockCmd.Output())
 		}
-		eventually(t, func() string { return checkExited(pids()) })
+		process.Eventually(t, func() string { return checkExited(pids()) })
 		if h := lockHolder(t, p, name); h != "" {
 			t.Errorf("%v: session %s still holds the lock", sig, h)
 		}
@@ -204,13 +211,13 @@ func testLockInterrupted(t *testing.T, p *agentProcess) {
 
 // testLockUnderNohup sends SIGHUP to a lock command that was started with SIGHUP
 // ignored.
-func testLockUnderNohup(t *testing.T, p *agentProcess) {
+func testLockUnderNohup(t *testing.T, p *process.Agent) {
 	nohup := []string{"/bin/sh", "-c", `trap "" HUP; exec "$@"`, "sh"}
 	lockCmd, pids := startLockUnder(t, nohup, p, "hungup")
-	_ = lockCmd.cmd.Process.Signal(syscall.SIGHUP)
+	lockCmd.Signal(syscall.SIGHUP)
 	select {
-	case <-lockCmd.done:
-		t.Errorf("lock exited after SIGHUP: %s", &lockCmd.out)
+	case <-lockCmd.Done():
+		t.Errorf("lock exited after SIGHUP: %s", lockCmd.Output())
 	case <-time.After(time.Second):
 	}
 	if len(livePIDs(pids())) != 2 {
@@ -220,50 +227,51 @@ func testLockUnderNohup(t *testing.T, p *agentProcess) {
 
 // testLockIgnoresSuspend simulates Ctrl-Z, which must have no effect because a
 // suspended process cannot renew its lock.
-func testLockIgnoresSuspend(t *testing.T, p *agentProcess) {
+func testLockIgnoresSuspend(t *testing.T, p *process.Agent) {
 	lockCmd, pids := startLock(t, p, "suspended")
-	t.Cleanup(func() { _ = lockCmd.cmd.Process.Signal(syscall.SIGCONT) }) // let it exit if it was suspended
-	_ = lockCmd.cmd.Process.Signal(syscall.SIGTSTP)
-	_ = lockCmd.cmd.Process.Signal(syscall.SIGINT)
-	if code := lockCmd.wait(t); code != 0 {
-		t.Errorf("exit %d: %s", code, &lockCmd.out)
+	t.Cleanup(func() { lockCmd.Signal(syscall.SIGCONT) }) // let it exit if it was suspended
+	lockCmd.Signal(syscall.SIGTSTP)
+	lockCmd.Signal(syscall.SIGINT)
+	if code := lockCmd.Wait(t); code != 0 {
+		t.Errorf("exit %d: %s", code, lockCmd.Output())
 	}
-	eventually(t, func() string { return checkExited(pids()) })
+	process.Eventually(t, func() string { return checkExited(pids()) })
 }
 
-// testLockLeaderFailover kills the leader while one client holds a lock and several
+// This test kills the leader while one client holds a lock and several
 // others take turns acquiring a second lock.
-func testLockLeaderFailover(t *testing.T, all []*agentProcess) {
-	expectElections(t, "kills the leader")
+func TestLockHoldersDoNotOverlapDuringFailover(t *testing.T) {
+	t.Parallel()
+	all := startServersAndClient(t)
+	process.ExpectElections(t, "kills the leader")
 	file := filepath.Join(t.TempDir(), "turns")
 	line := fmt.Sprintf("echo begin >> %s; sleep 0.05; echo end >> %s", file, file)
-	leader := awaitLeader(t, all[:3])
-	var lockers []*backgroundCmd
+	leader := all[:3].AwaitLeader()
+	var lockers []*process.Process
 	for _, p := range all {
 		if p == leader {
 			continue
 		}
-		loop := fmt.Sprintf("for i in 1 2 3 4 5 6; do %s lock -http-addr=%s:8500 turns '%s' || exit 1; done", binaryPath(t), p.ip, line)
-		lockers = append(lockers, startBackground(t, "lock", "-n=9", "-child-exit-code", "-http-addr="+p.ip+":8500", "lockers", loop))
+		loop := fmt.Sprintf("for i in 1 2 3 4 5 6; do %s lock -http-addr=%s:8500 turns '%s' || exit 1; done", process.Binary(t), p.IP, line)
+		lockers = append(lockers, startBackground(t, "lock", "-n=9", "-child-exit-code", p.AddrFlag(), "lockers", loop))
 	}
 	client := all[3]
 	longHolder, pids := startLock(t, client, "long")
 	originalSession := lockHolder(t, client, "long")
 	pastLockTimeout := time.After(12 * time.Second) // a lock is lost after 10s without contact
-	leader.kill()
+	leader.Kill()
 	for _, locker := range lockers {
-		if code := locker.wait(t); code != 0 {
-			t.Errorf("a locker: exit %d: %s", code, &locker.out)
+		if code := locker.Wait(t); code != 0 {
+			t.Errorf("a locker: exit %d: %s", code, locker.Output())
 		}
 	}
-	leader.run()
-	leader.awaitReady()
+	leader.Start().AwaitReady()
 	select {
 	case <-pastLockTimeout:
-	case <-longHolder.done:
+	case <-longHolder.Done():
 	}
 	if h := lockHolder(t, client, "long"); len(livePIDs(pids())) != 2 || h != originalSession {
-		t.Errorf("want the lock still held by %s, got holder %q and running processes %v: %s", originalSession, h, livePIDs(pids()), &longHolder.out)
+		t.Errorf("want the lock still held by %s, got holder %q and running processes %v: %s", originalSession, h, livePIDs(pids()), longHolder.Output())
 	}
 	b, _ := os.ReadFile(file)
 	// Three lockers take six turns each.
@@ -275,10 +283,10 @@ func testLockLeaderFailover(t *testing.T, all []*agentProcess) {
 // testLockAgentDies kills the holders' agent and then removes its node, as after the
 // loss of a machine. Clients of another agent must acquire the lock and the semaphore,
 // but only after the first holders' commands have exited.
-func testLockAgentDies(t *testing.T, server, client *agentProcess) {
-	addrFlag := "-http-addr=" + server.ip + ":8500"
+func testLockAgentDies(t *testing.T, server, client *process.Agent) {
+	addrFlag := server.AddrFlag()
 	file := filepath.Join(t.TempDir(), "next")
-	startNextHolder := func(key string, slots int, previousHolders ...func() []int) *backgroundCmd {
+	startNextHolder := func(key string, slots int, previousHolders ...func() []int) *process.Process {
 		var list []string
 		for _, pids := range previousHolders {
 			list = append(list, strconv.Itoa(pids()[0]))
@@ -293,30 +301,29 @@ func testLockAgentDies(t *testing.T, server, client *agentProcess) {
 	holderA, pidsA := startLock(t, client, "slots", "-n=2")
 	holderB, pidsB := startLock(t, client, "slots", "-n=2")
 	killed := time.Now()
-	client.kill()
+	client.Kill()
 	nextLock, nextSemaphore := startNextHolder("orphan", 1, pids), startNextHolder("slots", 2, pidsA, pidsB)
-	eventually(t, func() string {
+	process.Eventually(t, func() string {
 		if _, stderr, code := runCLI(t, "force-leave", addrFlag, "client"); code != 0 {
 			return stderr
 		}
 		return ""
 	})
 	t.Logf("force-leave succeeded after %v", time.Since(killed))
-	for _, first := range []*backgroundCmd{holder, holderA, holderB} {
-		if code := first.wait(t); code != 1 {
-			t.Errorf("exit %d: %s", code, &first.out)
+	for _, first := range []*process.Process{holder, holderA, holderB} {
+		if code := first.Wait(t); code != 1 {
+			t.Errorf("exit %d: %s", code, first.Output())
 		}
 	}
 	t.Logf("the disconnected holders' commands exited after %v", time.Since(killed))
-	for _, nextHolder := range []*backgroundCmd{nextLock, nextSemaphore} {
-		if code := nextHolder.wait(t); code != 0 {
-			t.Errorf("next holder: exit %d: %s", code, &nextHolder.out)
+	for _, nextHolder := range []*process.Process{nextLock, nextSemaphore} {
+		if code := nextHolder.Wait(t); code != 0 {
+			t.Errorf("next holder: exit %d: %s", code, nextHolder.Output())
 		}
 	}
 	t.Logf("the next holders finished after %v", time.Since(killed))
 	if content, _ := os.ReadFile(file); string(content) != "orphan\nslots\n" && string(content) != "slots\norphan\n" {
 		t.Errorf("got %q", content)
 	}
-	client.run()
-	client.awaitReady()
+	client.Start().AwaitReady()
 }

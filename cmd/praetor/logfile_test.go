@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/config"
+	"praetor/internal/dev/process"
 )
 
 // joinedContents returns the contents of the files in dir, joined by "|". They are
@@ -105,7 +106,7 @@ func TestSyslogGetsEachLineWithItsSeverity(t *testing.T) {
 	log.Error("lost")
 	for _, want := range []string{"<158>", "<155>"} { // facility 19 times 8, plus the severity
 		b := make([]byte, 1000)
-		if err := daemon.SetReadDeadline(time.Now().Add(hangTimeout)); err != nil {
+		if err := daemon.SetReadDeadline(time.Now().Add(process.Timeout)); err != nil {
 			t.Fatal(err)
 		}
 		n, err := daemon.Read(b)

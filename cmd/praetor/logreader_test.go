@@ -4,32 +4,26 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"praetor/internal/dev/process"
 )
 
 // The log's reader may exit before the agent, as journald does when it restarts. The
 // agent's clients must not be affected.
 func TestAgentSurvivesLogReaderExit(t *testing.T) {
 	t.Parallel()
-	ip := reserveAddrs(t, 1)[0]
 	reader, writer, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &agentProcess{t: t, ip: ip, out: new(syncBuffer), done: make(chan struct{})}
-	p.cmd = exec.Command(binaryPath(t), "agent", "-dev", "-bind="+ip, "-client="+ip)
-	p.cmd.Stdout, p.cmd.Stderr = writer, writer
-	p.cmd.SysProcAttr = processGroupAttr()
-	if err := p.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	go func() { p.cmd.Wait(); close(p.done) }()
-	t.Cleanup(p.kill)
+	p := &process.Agent{T: t, Args: []string{"-dev"}, Setup: func(c *exec.Cmd) { c.Stdout, c.Stderr = writer, writer }}
+	p.Start()
 	writer.Close()
-	p.awaitReady()
+	p.AwaitReady()
 	reader.Close()
 	for range 3 { // each reload writes to the log
-		if resp, err := p.do("PUT", "/v1/agent/reload", ""); err != nil || resp.status != 200 {
-			t.Fatalf("reload after the log's reader exited: %d, %v", resp.status, err)
+		if resp, err := p.Do("PUT", "/v1/agent/reload", ""); err != nil || resp.Status != 200 {
+			t.Fatalf("reload after the log's reader exited: %d, %v", resp.Status, err)
 		}
 	}
 }

@@ -6,24 +6,18 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"praetor/api"
+	"praetor/internal/dev/process"
 	"praetor/internal/dev/testdepth"
 )
 
-// addServer starts an additional server that joins the cluster through seed.
-func addServer(t testing.TB, ip, name string, seed *agentProcess) *agentProcess {
-	t.Helper()
-	return startAgent(t, ip, "-server", "-node="+name, "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir(), "-retry-join="+seed.ip, slowElections)
-}
-
 // voters returns the names of the voters, as the process sees them.
-func voters(p *agentProcess) (names []string) {
-	for _, s := range getJSON[api.RaftConfiguration](p, "/v1/operator/raft/configuration").Servers {
+func voters(p *process.Agent) (names []string) {
+	for _, s := range process.GetJSON[api.RaftConfiguration](p, "/v1/operator/raft/configuration").Servers {
 		if s.Voter {
 			names = append(names, s.Node)
 		}
@@ -33,9 +27,9 @@ func voters(p *agentProcess) (names []string) {
 }
 
 // awaitVoters waits until the voters are exactly names.
-func awaitVoters(t testing.TB, p *agentProcess, names ...string) {
+func awaitVoters(t testing.TB, p *process.Agent, names ...string) {
 	t.Helper()
-	eventually(t, func() string {
+	process.Eventually(t, func() string {
 		if got := voters(p); !slices.Equal(got, names) {
 			return fmt.Sprintf("the voters are %v, want %v", got, names)
 		}
@@ -44,7 +38,9 @@ func awaitVoters(t testing.TB, p *agentProcess, names ...string) {
 }
 
 // nodeID returns an agent's node ID.
-func nodeID(p *agentProcess) string { return getJSON[api.Self](p, "/v1/agent/self").Config.NodeID }
+func nodeID(p *process.Agent) string {
+	return process.GetJSON[api.Self](p, "/v1/agent/self").Config.NodeID
+}
 
 // writeIntervals returns the intervals between the writer's acknowledged writes,
 // longest first.
@@ -62,7 +58,7 @@ func (w *kvWriter) writeIntervals() (waits []time.Duration) {
 func (w *kvWriter) awaitWrites(t testing.TB, n int64) {
 	t.Helper()
 	before := w.ackCount.Load()
-	eventually(t, func() string {
+	process.Eventually(t, func() string {
 		if w.ackCount.Load() < before+n {
 			return "the writer is not making progress"
 		}
@@ -72,17 +68,17 @@ func (w *kvWriter) awaitWrites(t testing.TB, n int64) {
 
 // transferredLeadership reports whether a stopped server told another to start an
 // election. It fails the test if the server was the leader and did not even try.
-func transferredLeadership(t *testing.T, stopped *agentProcess, others []*agentProcess) bool {
+func transferredLeadership(t *testing.T, stopped *process.Agent, others process.Cluster) bool {
 	t.Helper()
-	out := stopped.out.String()
+	out := stopped.Output()
 	if !strings.Contains(out, "transfers the leadership to ") {
 		if strings.LastIndex(out, "becomes leader") > strings.LastIndex(out, "steps down") {
-			t.Errorf("%s was the leader but did not transfer leadership:\n%s", stopped.ip, out)
+			t.Errorf("%s was the leader but did not transfer leadership:\n%s", stopped.IP, out)
 		}
 		return false
 	}
-	return slices.ContainsFunc(others, func(p *agentProcess) bool {
-		return strings.Contains(p.out.String(), "is told by "+stopped.flagValue("node")+" to campaign")
+	return slices.ContainsFunc(others, func(p *process.Agent) bool {
+		return strings.Contains(p.Output(), "is told by "+stopped.Flag("node")+" to campaign")
 	})
 }
 
@@ -93,8 +89,8 @@ func transferredLeadership(t *testing.T, stopped *agentProcess, others []*agentP
 // measures how long writes are delayed.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
-	expectElections(t, "restarts the leader")
-	ps := startCluster(t, 3, slowElections)
+	process.ExpectElections(t, "restarts the leader")
+	ps := process.StartCluster(t, 3, process.SlowElections)
 	var writers []*kvWriter
 	for range testdepth.Pick(2, 2, 8) {
 		writers = append(writers, startWriter(ps))
@@ -104,23 +100,22 @@ func TestRollingRestart(t *testing.T) {
 	transfers := 0
 	for range rounds(1, 4) {
 		for i := range 3 { // restart the leader last
-			leader := awaitLeader(t, ps)
+			leader := ps.AwaitLeader()
 			p := leader
 			if i < 2 {
-				p = except(ps, leader)[i]
+				p = ps.Except(leader)[i]
 			}
 			w.awaitWrites(t, 20)
 			stopped := time.Now()
-			p.signal(syscall.SIGTERM)
+			p.Signal(syscall.SIGTERM)
 			gaps = append(gaps, w.timeToNextWrite(t, stopped))
-			if code := p.wait(); code != 0 {
-				t.Errorf("%s exited with %d, want 0", p.ip, code)
+			if code := p.Wait(t); code != 0 {
+				t.Errorf("%s exited with %d, want 0", p.IP, code)
 			}
-			if transferredLeadership(t, p, except(ps, p)) {
+			if transferredLeadership(t, p, ps.Except(p)) {
 				transfers++
 			}
-			p.run()
-			p.awaitReady()
+			p.Start().AwaitReady()
 		}
 	}
 	if transfers == 0 {
@@ -140,17 +135,17 @@ func TestRollingRestart(t *testing.T) {
 
 // checkTransferCommand transfers leadership from the command line, through the follower
 // that is not the target.
-func checkTransferCommand(t *testing.T, ps []*agentProcess) {
-	followers := except(ps, awaitLeader(t, ps))
-	target, addr := followers[0], "-http-addr="+followers[1].ip+":8500"
+func checkTransferCommand(t *testing.T, ps process.Cluster) {
+	followers := ps.Except(ps.AwaitLeader())
+	target, addr := followers[0], followers[1].AddrFlag()
 	out, stderr, code := runCLI(t, "operator", "raft", "transfer-leader", "-id="+nodeID(target), addr)
 	if code != 0 || out != "Success\n" {
 		t.Fatalf("transfer-leader: exit %d: %s%s", code, out, stderr)
 	}
-	if l := awaitLeader(t, []*agentProcess{target}); l != target {
-		t.Errorf("leader = %s, want the transfer target", l.ip)
+	if l := (process.Cluster{target}).AwaitLeader(); l != target {
+		t.Errorf("leader = %s, want the transfer target", l.IP)
 	}
-	out, _, code = runCLI(t, "operator", "raft", "list-peers", "-http-addr="+target.ip+":8500")
+	out, _, code = runCLI(t, "operator", "raft", "list-peers", target.AddrFlag())
 	if code != 0 || strings.Count(out, "follower") != 2 {
 		t.Errorf("list-peers: exit %d:\n%s", code, out)
 	}
@@ -161,8 +156,8 @@ func checkTransferCommand(t *testing.T, ps []*agentProcess) {
 func TestRestartFromSnapshot(t *testing.T) {
 	t.Parallel()
 	testdepth.SkipUnlessFull(t, "writes 120 MB to fill a log segment")
-	ip, dir := reserveAddrs(t, 1)[0], t.TempDir()
-	p := startAgent(t, ip, "-server", "-bootstrap", "-node=lone", "-bind="+ip, "-client="+ip, "-data-dir="+dir).awaitReady()
+	dir := t.TempDir()
+	p := startSingleServer(t, "-node=lone", "-data-dir="+dir)
 	const writes = 20_000    // server.DefaultSnapshotEntries is 16,384
 	const valueBytes = 6_000 // fills a 64 MiB segment well before the snapshot
 	files := func(pattern string) []string {
@@ -171,41 +166,29 @@ func TestRestartFromSnapshot(t *testing.T) {
 		return list
 	}
 	firstSegment := files("*.wal")[0]
-	client := pooledClient(16)
-	var clients sync.WaitGroup
-	for c := range 16 {
-		clients.Go(func() {
-			for i := c; i < writes; i += 16 {
-				if err := putValue(client, p.ip, fmt.Sprintf("fill/%06d", i), fmt.Sprintf("%d%s", i, strings.Repeat(".", valueBytes))); err != nil {
-					t.Error(err)
-					return
-				}
-			}
-		})
-	}
-	clients.Wait()
-	eventually(t, func() string {
+	writeKeys(t, p, writes, 16, strings.Repeat(".", valueBytes))
+	process.Eventually(t, func() string {
 		if len(files("*.snap")) == 0 || files("*.wal")[0] == firstSegment {
 			return fmt.Sprint("no snapshot yet, or the log has not been compacted: ", files("*"))
 		}
 		return ""
 	})
-	p.kill()
-	p.run()
+	p.Kill()
+	p.Start()
 	restarted := time.Now()
-	p.awaitReady()
-	if keys := getJSON[[]string](p, "/v1/kv/fill/?keys"); len(keys) != writes {
+	p.AwaitReady()
+	if keys := process.GetJSON[[]string](p, "/v1/kv/fill/?keys"); len(keys) != writes {
 		t.Errorf("got %d keys, want %d", len(keys), writes)
 	}
 	t.Logf("ready %v after the start", time.Since(restarted).Round(time.Millisecond))
-	if got := p.mustDo(200, "GET", fmt.Sprintf("/v1/kv/fill/%06d?raw", writes-1), "").body; len(got) < valueBytes || !strings.HasPrefix(got, fmt.Sprintf("%d.", writes-1)) {
+	if got := p.MustDo(200, "GET", fmt.Sprintf("/v1/kv/fill/%06d?raw", writes-1), "").Body; len(got) < valueBytes || !strings.HasPrefix(got, fmt.Sprintf("%d.", writes-1)) {
 		t.Errorf("the last key has %d bytes", len(got))
 	}
 }
 
 // lastIndex returns the last index in the server's log.
-func lastIndex(p *agentProcess) int {
-	n, _ := strconv.Atoi(getJSON[api.Self](p, "/v1/agent/self").Stats["raft"]["last_log_index"])
+func lastIndex(p *process.Agent) int {
+	n, _ := strconv.Atoi(process.GetJSON[api.Self](p, "/v1/agent/self").Stats["raft"]["last_log_index"])
 	return n
 }
 
@@ -214,57 +197,55 @@ func lastIndex(p *agentProcess) int {
 // from the snapshot.
 func TestRestoreIsAllOrNothing(t *testing.T) {
 	t.Parallel()
-	expectElections(t, "kills the leader")
-	ps := startCluster(t, 3)
-	const keys = 40 // 500 kB each, so the state is sent in about 20 chunks
+	process.ExpectElections(t, "kills the leader")
+	ps := process.StartCluster(t, 3, process.SlowElections) // an election must not interrupt the commands
+	const keys = 40                                         // 500 kB each, so the state is sent in about 20 chunks
 	write := func(value string) {
-		leader := awaitLeader(t, ps)
+		leader := ps.AwaitLeader()
 		for i := range keys {
-			leader.mustDo(200, "PUT", fmt.Sprintf("/v1/kv/r/%02d", i), value)
+			leader.MustDo(200, "PUT", fmt.Sprintf("/v1/kv/r/%02d", i), value)
 		}
 	}
 	// The values in the snapshot start with "the", and the later ones are "now". The
 	// checks below compare the first three bytes of each value.
 	write(strings.Repeat("then", 125_000))
 	file := filepath.Join(t.TempDir(), "backup.snap")
-	if out, stderr, code := runCLI(t, "snapshot", "save", "-http-addr="+ps[0].ip+":8500", file); code != 0 {
-		t.Fatalf("exit %d: %s%s", code, out, stderr)
-	}
+	mustSucceed(t, "", "snapshot", "save", ps[0].AddrFlag(), file)
 	outcomes := map[string]int{}
 	for _, round := range testdepth.Pick(nil, []int{2}, []int{0, 1, 2, 3, 4, 5, 6, 7}) {
 		write("now")
-		leader := awaitLeader(t, ps)
-		follower := except(ps, leader)[0]
+		leader := ps.AwaitLeader()
+		follower := ps.Except(leader)[0]
 		before := lastIndex(leader)
 		code := make(chan int, 1)
 		go func() {
-			_, _, c := runCLI(t, "snapshot", "restore", "-http-addr="+follower.ip+":8500", file)
+			_, _, c := runCLI(t, "snapshot", "restore", follower.AddrFlag(), file)
 			code <- c
 		}()
-		eventually(t, func() string {
+		process.Eventually(t, func() string {
 			// Each round lets the restore append four more log entries before the kill.
 			if len(code) == 0 && lastIndex(leader) < before+4*round {
 				return "the restore is not making progress"
 			}
 			return ""
 		})
-		leader.kill()
+		leader.Kill()
 		exitCode := <-code
-		leader.run()
+		leader.Start()
 		var firstState string
 		for i, p := range ps {
-			p.awaitReady()
+			p.AwaitReady()
 			state := ""
 			for i := range keys {
-				state += p.mustDo(200, "GET", fmt.Sprintf("/v1/kv/r/%02d?raw", i), "").body[:3]
+				state += p.MustDo(200, "GET", fmt.Sprintf("/v1/kv/r/%02d?raw", i), "").Body[:3]
 			}
 			switch {
 			case state != strings.Repeat("the", keys) && state != strings.Repeat("now", keys):
-				t.Fatalf("round %d: %s is partially restored: %s", round, p.ip, state)
+				t.Fatalf("round %d: %s is partially restored: %s", round, p.IP, state)
 			case i == 0:
 				firstState = state
 			case state != firstState:
-				t.Errorf("round %d: %s and %s differ", round, ps[0].ip, p.ip)
+				t.Errorf("round %d: %s and %s differ", round, ps[0].IP, p.IP)
 			}
 		}
 		if exitCode == 0 && !strings.HasPrefix(firstState, "the") {

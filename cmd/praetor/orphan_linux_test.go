@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"praetor/internal/dev/process"
 )
 
 // TestWatchLeavesNoZombies runs in its own process, so that other tests' agents are not
@@ -41,7 +43,7 @@ func TestWatchLeavesNoZombies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, func() string {
+	process.Eventually(t, func() string {
 		run("true") // simulate the next change
 		if syscall.Kill(orphan, 0) != syscall.ESRCH {
 			return fmt.Sprintf("process %d has not been reaped", orphan)

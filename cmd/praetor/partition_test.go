@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"praetor/internal/dev/process"
 	"praetor/internal/dev/testdepth"
 )
 
@@ -76,33 +77,22 @@ func (l *lan) cable(i int) string { return fmt.Sprintf("%s.%d", l.prefix, i+1) }
 func (l *lan) unplug(i int)       { l.mustRunIP("link", "set", l.cable(i), "down") }
 func (l *lan) plug(i int)         { l.mustRunIP("link", "set", l.cable(i), "up") }
 
-// startClusterOnLAN starts a server on each host.
-func startClusterOnLAN(t *testing.T, l *lan, ips []string) []*agentProcess {
-	t.Helper()
-	ps := make([]*agentProcess, len(ips))
-	for i, addr := range ips {
-		p := &agentProcess{t: t, ip: addr, wrapper: []string{"ip", "netns", "exec", l.host(i)}, args: []string{"-server",
-			fmt.Sprintf("-bootstrap-expect=%d", len(ips)), fmt.Sprintf("-node=s%d", i+1), "-bind=" + addr, "-client=" + addr,
-			"-data-dir=" + t.TempDir(), "-retry-join=" + ips[0], "-retry-join=" + ips[1]}}
-		ps[i] = startProcess(t, p)
-	}
-	for _, p := range ps {
-		p.awaitReady()
-	}
-	return ps
+// agent returns an agent for host i, whose address is ip. It does not start the agent.
+func (l *lan) agent(i int, ip string) *process.Agent {
+	return &process.Agent{T: l.t, IP: ip, Wrapper: []string{"ip", "netns", "exec", l.host(i)}}
 }
 
 // awaitAcceptedWrite waits until one of the servers accepts a write, and returns how
 // long that took. A server may receive the write and never respond, so each round tries
 // all servers again with twice the timeout.
-func awaitAcceptedWrite(t *testing.T, ps []*agentProcess, key string) time.Duration {
+func awaitAcceptedWrite(t *testing.T, ps process.Cluster, key string) time.Duration {
 	t.Helper()
 	started := time.Now()
 	timeout := 250 * time.Millisecond
-	eventually(t, func() string {
+	process.Eventually(t, func() string {
 		timeout *= 2
 		for _, p := range ps {
-			if resp, err := p.doWithTimeout(timeout, "PUT", "/v1/kv/"+key, "x"); err == nil && resp.status == 200 {
+			if resp, err := p.DoWithin(timeout, "PUT", "/v1/kv/"+key, "x"); err == nil && resp.Status == 200 {
 				return ""
 			}
 		}
@@ -115,19 +105,19 @@ func awaitAcceptedWrite(t *testing.T, ps []*agentProcess, key string) time.Durat
 // the old leader must become a follower when it is reconnected.
 func TestPartitionedLeader(t *testing.T) {
 	t.Parallel()
-	expectElections(t, "partitions the leader")
+	process.ExpectElections(t, "partitions the leader")
 	l, ips := newLAN(t, 3)
-	ps := startClusterOnLAN(t, l, ips)
-	leader := awaitLeader(t, ps)
+	ps := process.Cluster{l.agent(0, ips[0]), l.agent(1, ips[1]), l.agent(2, ips[2])}.Start()
+	leader := ps.AwaitLeader()
 	leaderIndex := slices.Index(ps, leader)
-	others := except(ps, leader)
+	others := ps.Except(leader)
 	l.unplug(leaderIndex)
 	t.Logf("a write was accepted %v after the leader was partitioned", awaitAcceptedWrite(t, others, "without-leader").Round(time.Millisecond))
 	l.plug(leaderIndex)
 	started := time.Now()
-	eventually(t, func() string {
-		if resp, err := leader.doWithTimeout(10*time.Second, "GET", "/v1/kv/without-leader?consistent", ""); err != nil || resp.status != 200 {
-			return fmt.Sprint("the old leader has not caught up: ", err, resp.status)
+	process.Eventually(t, func() string {
+		if resp, err := leader.DoWithin(10*time.Second, "GET", "/v1/kv/without-leader?consistent", ""); err != nil || resp.Status != 200 {
+			return fmt.Sprint("the old leader has not caught up: ", err, resp.Status)
 		}
 		return ""
 	})
@@ -139,27 +129,27 @@ func TestPartitionedLeader(t *testing.T) {
 // resumes.
 func TestPausedLeaderServesNoStaleRead(t *testing.T) {
 	t.Parallel()
-	expectElections(t, "pauses the leader")
-	ps := startCluster(t, 3)
+	process.ExpectElections(t, "pauses the leader")
+	ps := process.StartCluster(t, 3)
 	var gaps []time.Duration
 	for round := range rounds(1, 4) {
-		oldLeader := awaitLeader(t, ps)
-		others := except(ps, oldLeader)
-		oldLeader.mustDo(200, "PUT", "/v1/kv/paused", fmt.Sprint("old ", round))
-		oldLeader.signal(syscall.SIGSTOP)
+		oldLeader := ps.AwaitLeader()
+		others := ps.Except(oldLeader)
+		oldLeader.MustDo(200, "PUT", "/v1/kv/paused", fmt.Sprint("old ", round))
+		oldLeader.Signal(syscall.SIGSTOP)
 		newest := fmt.Sprint("new ", round)
 		gaps = append(gaps, awaitAcceptedWrite(t, others, "paused-wait"))
-		eventually(t, func() string {
-			if resp, err := others[0].doWithTimeout(10*time.Second, "PUT", "/v1/kv/paused", newest); err != nil || resp.status != 200 {
-				return fmt.Sprint(err, resp.status)
+		process.Eventually(t, func() string {
+			if resp, err := others[0].DoWithin(10*time.Second, "PUT", "/v1/kv/paused", newest); err != nil || resp.Status != 200 {
+				return fmt.Sprint(err, resp.Status)
 			}
 			return ""
 		})
-		oldLeader.signal(syscall.SIGCONT)
+		oldLeader.Signal(syscall.SIGCONT)
 		for range 50 {
-			resp, err := oldLeader.doWithTimeout(10*time.Second, "GET", "/v1/kv/paused?raw", "")
-			if err == nil && resp.status == 200 && resp.body != newest {
-				t.Fatalf("round %d: a default read is stale: %q, want %q", round, resp.body, newest)
+			resp, err := oldLeader.DoWithin(10*time.Second, "GET", "/v1/kv/paused?raw", "")
+			if err == nil && resp.Status == 200 && resp.Body != newest {
+				t.Fatalf("round %d: a default read is stale: %q, want %q", round, resp.Body, newest)
 			}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"praetor/api"
+	"praetor/internal/dev/process"
 )
 
 var longFlag = flag.Bool("long", false, "run the tests that wait for real timeouts at their full length")
@@ -34,36 +35,36 @@ func TestPausedAgentIsMarkedFailedAndRejoins(t *testing.T) {
 		}
 		extraArgs = []string{"-config-file=" + file}
 	}
-	ps := startCluster(t, 3, extraArgs...)
-	paused := startClient(t, ps[0].ip, extraArgs...).awaitReady()
+	ps := process.StartCluster(t, 3, extraArgs...)
+	paused := startClient(t, ps[0].IP, extraArgs...).AwaitReady()
 	all := append(slices.Clone(ps), paused)
 	for _, p := range all {
-		p.awaitMembers("", api.MemberAlive, "client", "s1", "s2", "s3")
+		awaitMembers(p, "", api.MemberAlive, "client", "s1", "s2", "s3")
 	}
-	paused.signal(syscall.SIGSTOP)
+	paused.Signal(syscall.SIGSTOP)
 	stopped := time.Now()
 	for _, p := range ps {
-		p.awaitMembers("", api.MemberFailed, "client")
+		awaitMembers(p, "", api.MemberFailed, "client")
 	}
 	t.Logf("all servers marked it as failed after %v", time.Since(stopped).Round(100*time.Millisecond))
 	if *longFlag {
 		<-time.After(time.Until(stopped.Add(30 * time.Second)))
 	}
-	paused.signal(syscall.SIGCONT)
+	paused.Signal(syscall.SIGCONT)
 	resumed := time.Now()
 	for _, p := range all {
-		p.awaitMembers("", api.MemberAlive, "client", "s1", "s2", "s3")
+		awaitMembers(p, "", api.MemberAlive, "client", "s1", "s2", "s3")
 	}
 	t.Logf("all agents marked it as alive after %v", time.Since(resumed).Round(100*time.Millisecond))
 	if !*longFlag {
 		return
 	}
 	for _, p := range ps {
-		if n := p.lanGauge("consul.gossip.failed"); n != 1 {
-			t.Errorf("%s saw %v members fail, want 1", p.ip, n)
+		if n := lanGauge(p, "consul.gossip.failed"); n != 1 {
+			t.Errorf("%s saw %v members fail, want 1", p.IP, n)
 		}
 	}
-	if n := paused.lanGauge("consul.gossip.failed"); n != 0 {
+	if n := lanGauge(paused, "consul.gossip.failed"); n != 0 {
 		t.Errorf("the paused agent marked %v members as failed, want 0", n)
 	}
 }

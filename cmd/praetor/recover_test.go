@@ -7,6 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"praetor/internal/dev/loopback"
+	"praetor/internal/dev/process"
 )
 
 // Two of three servers are permanently lost. The docs tests run the steps in
@@ -14,29 +17,21 @@ import (
 // including likely mistakes.
 func TestRecoverFromOneSurvivingServer(t *testing.T) {
 	t.Parallel()
-	expectElections(t, "kills every server")
-	ps := startCluster(t, 3, slowElections) // an election would abort the restore
+	process.ExpectElections(t, "kills every server")
+	ps := process.StartCluster(t, 3, process.SlowElections) // an election would abort the restore
 	survivor := ps[0]
-	dir := survivor.flagValue("data-dir")
-	ps[2].kill() // the survivor is now part of every quorum, so it must have the write
-	survivor.mustDo(200, "PUT", "/v1/kv/precious", "data")
-	if _, stderr, code := runCLI(t, "operator", "raft", "recover", "-yes", "-data-dir="+dir); code != 1 || !strings.Contains(stderr, "in use by another process") {
-		t.Errorf("while the server runs: exit %d: %s", code, stderr)
-	}
+	dir := survivor.Flag("data-dir")
+	ps[2].Kill() // the survivor is now part of every quorum, so it must have the write
+	survivor.MustDo(200, "PUT", "/v1/kv/precious", "data")
+	mustFail(t, "in use by another process", "operator", "raft", "recover", "-yes", "-data-dir="+dir)
 	for _, p := range ps {
-		p.kill()
+		p.Kill()
 	}
-	if _, stderr, code := runCLI(t, "operator", "raft", "recover", "-data-dir="+dir); code != 1 || !strings.Contains(stderr, "nothing was changed") {
-		t.Errorf("without confirmation: exit %d: %s", code, stderr)
-	}
-	if _, stderr, code := runCLI(t, "operator", "raft", "recover", "-yes", "-data-dir="+t.TempDir()); code != 1 || !strings.Contains(stderr, "it contains no log") {
-		t.Errorf("in an empty directory: exit %d: %s", code, stderr)
-	}
+	mustFail(t, "nothing was changed", "operator", "raft", "recover", "-data-dir="+dir)
+	mustFail(t, "it contains no log", "operator", "raft", "recover", "-yes", "-data-dir="+t.TempDir())
 
 	backup := filepath.Join(t.TempDir(), "left.snap")
-	if stdout, stderr, code := runCLI(t, "operator", "raft", "recover", "-data-dir="+dir, "-save="+backup); code != 0 || !strings.Contains(stdout, "Saved and verified") {
-		t.Errorf("with -save: exit %d: %s%s", code, stdout, stderr)
-	}
+	mustSucceed(t, "Saved and verified", "operator", "raft", "recover", "-data-dir="+dir, "-save="+backup)
 
 	file := filepath.Join(dir, "raft", "peers.json")
 	writePeers := func(text string) {
@@ -45,28 +40,26 @@ func TestRecoverFromOneSurvivingServer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	unknown := reserveAddrs(t, 1)[0] + ":8300"
+	unknown := loopback.Net(t) + "1:8300"
 	writePeers(fmt.Sprintf("[%q]", unknown))
-	survivor.run()
-	if code := survivor.wait(); code == 0 || !strings.Contains(survivor.out.String(), "the log lists no server at "+unknown) {
-		t.Errorf("with a wrong address: exit %d:\n%s", code, survivor.out)
+	survivor.Start()
+	if survivor.Wait(t) == 0 || !strings.Contains(survivor.Output(), "the log lists no server at "+unknown) {
+		t.Errorf("with a wrong address: exit %d:\n%s", survivor.Wait(t), survivor.Output())
 	}
-	writePeers(fmt.Sprintf(`["%s:8300"]`, survivor.ip))
-	survivor.run()
-	if got := survivor.awaitReady().mustDo(200, "GET", "/v1/kv/precious?raw", "").body; got != "data" {
+	writePeers(fmt.Sprintf(`["%s:8300"]`, survivor.IP))
+	survivor.Start()
+	if got := survivor.AwaitReady().MustDo(200, "GET", "/v1/kv/precious?raw", "").Body; got != "data" {
 		t.Errorf("value = %q, want data", got)
 	}
 
-	addServer(t, reserveAddrs(t, 1)[0], "s4", survivor)
+	process.StartAgent(t, "-server", "-node=s4", "-retry-join="+survivor.IP, process.SlowElections)
 	awaitVoters(t, survivor, "s1", "s4")
 	if _, err := os.Stat(file); err == nil {
 		t.Error("peers.json still exists and would be applied at the next start")
 	}
-	survivor.mustDo(200, "DELETE", "/v1/kv/precious", "")
-	if _, stderr, code := runCLI(t, "snapshot", "restore", "-http-addr="+survivor.ip+":8500", backup); code != 0 {
-		t.Fatalf("restoring the -save output: exit %d: %s", code, stderr)
-	}
-	survivor.mustDo(200, "GET", "/v1/kv/precious", "")
+	survivor.MustDo(200, "DELETE", "/v1/kv/precious", "")
+	mustSucceed(t, "", "snapshot", "restore", survivor.AddrFlag(), backup)
+	survivor.MustDo(200, "GET", "/v1/kv/precious", "")
 }
 
 // The log of a last survivor is valuable even if its node-id file is lost.
@@ -85,7 +78,7 @@ func TestRecoverWithoutNodeID(t *testing.T) {
 	}{
 		{"-show", "may be this server", 0},
 		{"-save=" + filepath.Join(t.TempDir(), "left.snap"), "Saved and verified", 0},
-		{"-yes", "the log belongs to " + id + " at " + p.ip, 1},
+		{"-yes", "the log belongs to " + id + " at " + p.IP, 1},
 	} {
 		stdout, stderr, code := runCLI(t, "operator", "raft", "recover", "-data-dir="+dir, c.flag)
 		if out := stdout + stderr; code != c.code || !strings.Contains(out, c.want) || strings.Contains(out, "wipe") {

@@ -13,6 +13,7 @@ import (
 	"github.com/miekg/dns"
 
 	"praetor/api"
+	"praetor/internal/dev/process"
 )
 
 // putFile writes a file into dir and returns its path.
@@ -29,14 +30,9 @@ func putFile(t *testing.T, dir, name, text string) string {
 }
 
 // awaitText waits until the response to GET path contains want.
-func (p *agentProcess) awaitText(path, want string) {
-	p.t.Helper()
-	eventually(p.t, func() string {
-		if resp, err := p.do("GET", path, ""); err != nil || !strings.Contains(resp.body, want) {
-			return fmt.Sprintf("GET %s: %q, %v; want %q", path, resp.body, err, want)
-		}
-		return ""
-	})
+func awaitText(p *process.Agent, path, want string) {
+	p.T.Helper()
+	p.AwaitResponse(200, want, "GET", path, "")
 }
 
 func TestReloadAppliesReloadableSettings(t *testing.T) {
@@ -45,8 +41,8 @@ func TestReloadAppliesReloadableSettings(t *testing.T) {
 	const check = `check { id = "c", name = "c", ttl = "1h" }` + "\n"
 	putFile(t, dir, "a.hcl", check)
 	p := startSingleServer(t, "-node=n1", "-config-dir="+dir)
-	p.mustDo(200, "PUT", "/v1/agent/check/pass/c?note=chatter", "")
-	p.awaitText("/v1/health/node/n1", "chatter")
+	p.MustDo(200, "PUT", "/v1/agent/check/pass/c?note=chatter", "")
+	awaitText(p, "/v1/health/node/n1", "chatter")
 
 	putFile(t, dir, "a.hcl", check+fmt.Sprintf(`
 		dns_config { node_ttl = "70s" }
@@ -57,32 +53,32 @@ func TestReloadAppliesReloadableSettings(t *testing.T) {
 		raft_snapshot_interval = "1ms"
 		performance { raft_multiplier = 2 }
 		domain = "other"
-		limits { kv_max_value_size = 100 }`, p.ip))
-	_, stderr, code := runCLI(t, "reload", "-http-addr="+p.ip+":8500")
+		limits { kv_max_value_size = 100 }`, p.IP))
+	_, stderr, code := runCLI(t, "reload", p.AddrFlag())
 	if want := "Warning: these changed keys need a restart: domain, limits.kv_max_value_size\n"; code != 0 || stderr != want {
 		t.Errorf("reload: exit %d, %q, want %q", code, stderr, want)
 	}
-	if r := p.dig("n1.node.consul", dns.TypeA); len(r.Answer) == 0 || r.Answer[0].Header().Ttl != 70 || !r.RecursionAvailable {
+	if r := dig(p, "n1.node.consul", dns.TypeA); len(r.Answer) == 0 || r.Answer[0].Header().Ttl != 70 || !r.RecursionAvailable {
 		t.Errorf("DNS has the old settings: %v", r)
 	}
-	p.mustDo(200, "GET", "/debug/pprof/cmdline", "")
-	p.awaitText("/v1/agent/self", `"RaftElectionTimeout":"500ms"`)
-	eventually(t, func() string {
-		if strings.Contains(p.mustDo(200, "GET", "/v1/health/node/n1", "").body, "chatter") {
+	p.MustDo(200, "GET", "/debug/pprof/cmdline", "")
+	awaitText(p, "/v1/agent/self", `"RaftElectionTimeout":"500ms"`)
+	process.Eventually(t, func() string {
+		if strings.Contains(p.MustDo(200, "GET", "/v1/health/node/n1", "").Body, "chatter") {
 			return "the catalog still has the check's output"
 		}
-		p.mustDo(200, "PUT", "/v1/kv/a", "") // an idle server takes no snapshot
-		if found, _ := filepath.Glob(filepath.Join(p.flagValue("data-dir"), "raft", "*.snap")); len(found) == 0 {
+		p.MustDo(200, "PUT", "/v1/kv/a", "") // an idle server takes no snapshot
+		if found, _ := filepath.Glob(filepath.Join(p.Flag("data-dir"), "raft", "*.snap")); len(found) == 0 {
 			return "there is no snapshot"
 		}
 		return ""
 	})
 
 	putFile(t, dir, "a.hcl", `limits { request_limits { mode = "enforcing", write_rate = 0.001 } }`)
-	p.mustDo(200, "PUT", "/v1/agent/reload", "")
+	p.MustDo(200, "PUT", "/v1/agent/reload", "")
 	// The burst allows one write, and the second exceeds the rate.
-	p.mustDo(200, "PUT", "/v1/kv/a", "")
-	p.mustDo(429, "PUT", "/v1/kv/a", "")
+	p.MustDo(200, "PUT", "/v1/kv/a", "")
+	p.MustDo(429, "PUT", "/v1/kv/a", "")
 }
 
 func TestReloadReportsUnusableDefinitions(t *testing.T) {
@@ -90,7 +86,7 @@ func TestReloadReportsUnusableDefinitions(t *testing.T) {
 	dir := t.TempDir()
 	p := startSingleServer(t, "-config-dir="+dir)
 	putFile(t, dir, "a.hcl", `service { name = "web" check { ttl = "-3s" } } check { name = "c" ttl = "1s" service_id = "gone" }`)
-	_, stderr, code := runCLI(t, "reload", "-http-addr="+p.ip+":8500")
+	_, stderr, code := runCLI(t, "reload", p.AddrFlag())
 	if code != 0 || strings.Count(stderr, "Warning: a definition cannot be used: ") != 2 || !strings.Contains(stderr, "a.hcl:1: ") {
 		t.Errorf("reload: exit %d, %q, want two warnings", code, stderr)
 	}
@@ -107,7 +103,7 @@ func TestReloadChangesConnectionLimit(t *testing.T) {
 		return &http.Client{Transport: transport}
 	}
 	served := func(c *http.Client, method, path string) bool {
-		req, _ := http.NewRequest(method, "http://"+p.ip+":8500"+path, nil)
+		req, _ := http.NewRequest(method, "http://"+p.IP+":8500"+path, nil)
 		resp, err := c.Do(req)
 		if err != nil { // the 429 is lost if the connection closes before the request arrives
 			return false
@@ -140,12 +136,12 @@ func TestReloadKeepsUnchangedWatches(t *testing.T) {
 	dir := t.TempDir()
 	putFile(t, dir, "a.hcl", fmt.Sprintf(`watches = [{ type = "event", http_handler_config { path = %q } }]`, hook.URL))
 	p := startSingleServer(t, "-config-dir="+dir)
-	p.mustDo(200, "PUT", "/v1/event/fire/first", "")
+	p.MustDo(200, "PUT", "/v1/event/fire/first", "")
 	for !strings.Contains(<-got, "first") {
 	}
 	putFile(t, dir, "b.hcl", `watches = [{ type = "nodes", handler = ["true"] }, { type = "services", args = "true" }]`)
-	p.mustDo(200, "PUT", "/v1/agent/reload", "")
-	p.mustDo(200, "PUT", "/v1/event/fire/second", "")
+	p.MustDo(200, "PUT", "/v1/agent/reload", "")
+	p.MustDo(200, "PUT", "/v1/event/fire/second", "")
 	if body := <-got; strings.Contains(body, "first") {
 		t.Errorf("the watch got an old event again: %s", body)
 	}
@@ -162,17 +158,11 @@ func TestWatchRequiresAllTags(t *testing.T) {
 		]
 		watches = [{ type = "service", service = "db", tag = ["a", "b"], handler = "cat >> %s" }]`, outFile)))
 	for _, id := range []string{"other1", "other2", "wanted"} {
-		p.awaitText("/v1/health/service/db", id)
+		awaitText(p, "/v1/health/service/db", id)
 	}
-	var b []byte
-	eventually(t, func() string {
-		if b, _ = os.ReadFile(outFile); !strings.Contains(string(b), "wanted") {
-			return "the handler has not run"
-		}
-		return ""
-	})
-	out, _, _ := runCLI(t, "watch", "-http-addr="+p.ip+":8500", "-type=service", "-service=db", "-tag=a", "-tag=b")
-	if !strings.Contains(out, "wanted") || strings.Contains(out+string(b), "other") {
+	b := awaitFile(t, outFile, "wanted")
+	out, _, _ := runCLI(t, "watch", p.AddrFlag(), "-type=service", "-service=db", "-tag=a", "-tag=b")
+	if !strings.Contains(out, "wanted") || strings.Contains(out+b, "other") {
 		t.Errorf("the command got %s\nthe handler got %s", out, b)
 	}
 }
@@ -181,14 +171,14 @@ func TestAutopilotBlockSetsOnlyInitialConfiguration(t *testing.T) {
 	t.Parallel()
 	const path = "/v1/operator/autopilot/configuration"
 	p := startSingleServer(t, "-hcl=autopilot { min_quorum = 3, cleanup_dead_servers = false }")
-	p.awaitText(path, `"MinQuorum":3`)
-	if c := getJSON[api.AutopilotConfiguration](p, path); c.CleanupDeadServers || c.MaxTrailingLogs != 250 {
+	awaitText(p, path, `"MinQuorum":3`)
+	if c := process.GetJSON[api.AutopilotConfiguration](p, path); c.CleanupDeadServers || c.MaxTrailingLogs != 250 {
 		t.Errorf("got %+v", c)
 	}
-	p.mustDo(200, "PUT", path, `{"MinQuorum": 5}`)
-	p.stopAndRestart(func() {})
-	p.awaitReady().mustDo(200, "PUT", "/v1/kv/a", "")
-	if c := getJSON[api.AutopilotConfiguration](p, path); c.MinQuorum != 5 {
+	p.MustDo(200, "PUT", path, `{"MinQuorum": 5}`)
+	stopAndRestart(p, func() {})
+	p.AwaitReady().MustDo(200, "PUT", "/v1/kv/a", "")
+	if c := process.GetJSON[api.AutopilotConfiguration](p, path); c.MinQuorum != 5 {
 		t.Errorf("after a restart: %+v", c)
 	}
 }
@@ -198,33 +188,31 @@ func TestAutoReloadAppliesChangedFiles(t *testing.T) {
 	dir := t.TempDir()
 	p := startSingleServer(t, "-auto-reload-config", "-config-dir="+dir)
 	putFile(t, dir, "web.hcl", `service { name = "web" }`)
-	p.awaitText("/v1/agent/services", "web")
+	awaitText(p, "/v1/agent/services", "web")
 }
 
 func TestAutoReloadRenewsCertificatesAndKeepsVerification(t *testing.T) {
-	binaryPath(t) // build it while the working directory is in the module
-	t.Chdir(t.TempDir())
-	dir := t.TempDir()
+	t.Parallel()
+	d, dir := &workDir{t: t, dir: t.TempDir()}, t.TempDir()
 	issue := func(n int, days string) {
 		t.Helper()
-		if _, stderr, code := runCLI(t, "tls", "cert", "create", "-server", "-days="+days); code != 0 {
-			t.Fatal(stderr)
-		}
+		d.expect(0, "Saved", "tls cert create -server -days="+days)
 		for from, to := range map[string]string{".pem": "cert", "-key.pem": "key"} {
-			b, err := os.ReadFile(fmt.Sprintf("dc1-server-consul-%d%s", n, from))
+			b, err := os.ReadFile(d.path(fmt.Sprintf("dc1-server-consul-%d%s", n, from)))
 			if err != nil {
 				t.Fatal(err)
 			}
 			putFile(t, dir, to, string(b))
 		}
 	}
-	runCLI(t, "tls", "ca", "create")
+	d.expect(0, "Saved", "tls ca create")
 	issue(0, "1")
 	files := fmt.Sprintf(`ca_file = "consul-agent-ca.pem", cert_file = "%[1]s/cert", key_file = "%[1]s/key", auto_reload_config = true`, dir)
 	putFile(t, dir, "a.hcl", files+"\nverify_incoming = true")
-	p := startSingleServer(t, "-config-dir="+dir)
+	p := &process.Agent{T: t, Args: []string{"-server", "-bootstrap", "-config-dir=" + dir}, Setup: d.enter}
+	p.Start().AwaitReady()
 	gauge := func(name string) float64 {
-		for _, g := range getJSON[api.Metrics](p, "/v1/agent/metrics").Gauges {
+		for _, g := range process.GetJSON[api.Metrics](p, "/v1/agent/metrics").Gauges {
 			if g.Name == name {
 				return g.Value
 			}
@@ -234,7 +222,7 @@ func TestAutoReloadRenewsCertificatesAndKeepsVerification(t *testing.T) {
 	}
 	putFile(t, dir, "a.hcl", files)
 	issue(1, "100")
-	eventually(t, func() string {
+	process.Eventually(t, func() string {
 		if remaining := gauge("consul.agent.tls.cert.expiry"); remaining < 50*24*3600 {
 			return fmt.Sprintf("the certificate expires in %v s", remaining)
 		}
@@ -277,13 +265,10 @@ func TestConfigFilesReportStableChanges(t *testing.T) {
 }
 
 func TestValidateMatchesStartupChecks(t *testing.T) {
+	t.Parallel()
 	const key = `encrypt = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="`
-	ca := t.TempDir()
-	binaryPath(t) // build it while the working directory is in the module
-	t.Chdir(ca)
-	if _, stderr, code := runCLI(t, "tls", "ca", "create"); code != 0 {
-		t.Fatal(stderr)
-	}
+	d := &workDir{t: t, dir: t.TempDir()}
+	d.expect(0, "Saved", "tls ca create")
 	const auto = `auto_encrypt { tls = true }, tls { defaults { ca_file = "consul-agent-ca.pem", verify_outgoing = true } }`
 	for _, c := range []struct {
 		text, corruptFile string // the configuration, and a corrupt file in the data directory
@@ -295,7 +280,7 @@ func TestValidateMatchesStartupChecks(t *testing.T) {
 		{text: "server = true\nacl { enabled = false }\n" + key},
 		{text: `ports { https = 8501 }, cert_file = "no.pem", key_file = "no.key"`, code: 1, want: "no.pem"},
 		{text: `log_file = "consul-agent-ca.pem/log"`, code: 1, want: "log file"},
-		{text: `addresses { http = "unix://` + ca + `/consul-agent-ca.pem" }`, code: 1, want: "not a socket"},
+		{text: `addresses { http = "unix://` + d.dir + `/consul-agent-ca.pem" }`, code: 1, want: "not a socket"},
 		{corruptFile: "node-id", code: 1, want: "not a UUID"},
 		{corruptFile: "serf/local.keyring", code: 1, want: "keyring"},
 		{text: "server = true", corruptFile: "raft/raft.db", code: 1, want: "Consul server"},
@@ -306,7 +291,9 @@ func TestValidateMatchesStartupChecks(t *testing.T) {
 			putFile(t, data, c.corruptFile, "corrupt")
 		}
 		file := putFile(t, t.TempDir(), "a.hcl", fmt.Sprintf("data_dir = %q\n%s", data, c.text))
-		if _, stderr, code := runCLI(t, "validate", file); code != c.code || !strings.Contains(stderr, c.want) {
+		cmd := process.Praetor(t, "validate", file)
+		d.enter(cmd)
+		if _, stderr, code := process.Run(t, cmd); code != c.code || !strings.Contains(stderr, c.want) {
 			t.Errorf("%+v: exit %d, %s", c, code, stderr)
 		}
 		if entries, _ := os.ReadDir(data); c.corruptFile == "" && len(entries) > 0 {

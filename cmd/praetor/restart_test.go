@@ -3,43 +3,34 @@ package main
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
 
 	"praetor/api"
+	"praetor/internal/dev/process"
 )
 
-// startSingleServer starts a single-server cluster.
-func startSingleServer(t *testing.T, args ...string) *agentProcess {
-	t.Helper()
-	ip := reserveAddrs(t, 1)[0]
-	return startAgent(t, ip, append(args, "-server", "-bootstrap", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir())...).awaitReady()
-}
-
 // stopAndRestart stops the agent gracefully, calls whileStopped, and restarts it.
-func (p *agentProcess) stopAndRestart(whileStopped func()) {
-	p.t.Helper()
-	p.signal(syscall.SIGTERM)
-	p.wait()
+func stopAndRestart(p *process.Agent, whileStopped func()) {
+	p.T.Helper()
+	p.Stop()
 	whileStopped()
-	p.run()
-	p.awaitReady()
+	p.Start().AwaitReady()
 }
 
 // hasService reports whether the catalog has an instance of the service.
-func (p *agentProcess) hasService(service string) bool {
-	return len(getJSON[[]api.CatalogService](p, "/v1/catalog/service/"+service)) > 0
+func hasService(p *process.Agent, service string) bool {
+	return len(process.GetJSON[[]api.CatalogService](p, "/v1/catalog/service/"+service)) > 0
 }
 
 // awaitService waits until the service is in the catalog or, if present is false, until
 // it is gone.
-func (p *agentProcess) awaitService(service string, present bool) {
-	p.t.Helper()
-	eventually(p.t, func() string {
-		if p.hasService(service) != present {
+func awaitService(p *process.Agent, service string, present bool) {
+	p.T.Helper()
+	process.Eventually(p.T, func() string {
+		if hasService(p, service) != present {
 			return service + " has not been added to or removed from the catalog"
 		}
 		return ""
@@ -52,11 +43,11 @@ func TestServicesSurviveDefinitionsFromNewerRelease(t *testing.T) {
 	t.Parallel()
 	p := startSingleServer(t)
 	for _, name := range []string{"web", "api"} {
-		p.mustDo(200, "PUT", "/v1/agent/service/register", `{"Name":"`+name+`","Port":80}`)
-		p.awaitService(name, true)
+		p.MustDo(200, "PUT", "/v1/agent/service/register", `{"Name":"`+name+`","Port":80}`)
+		awaitService(p, name, true)
 	}
-	p.stopAndRestart(func() {
-		files, _ := filepath.Glob(filepath.Join(p.flagValue("data-dir"), "services", "*"))
+	stopAndRestart(p, func() {
+		files, _ := filepath.Glob(filepath.Join(p.Flag("data-dir"), "services", "*"))
 		for _, f := range files {
 			b, err := os.ReadFile(f)
 			if err != nil {
@@ -72,16 +63,17 @@ func TestServicesSurviveDefinitionsFromNewerRelease(t *testing.T) {
 			}
 		}
 	})
-	if _, ok := getJSON[map[string]any](p, "/v1/agent/services")["api"]; !ok {
+
+	if _, ok := process.GetJSON[map[string]any](p, "/v1/agent/services")["api"]; !ok {
 		t.Error("a definition with an unknown field was not loaded")
 	}
-	p.mustDo(200, "PUT", "/v1/agent/service/register", `{"Name":"later"}`)
-	p.awaitService("later", true) // anti-entropy has now run
-	if !p.hasService("web") {
+	p.MustDo(200, "PUT", "/v1/agent/service/register", `{"Name":"later"}`)
+	awaitService(p, "later", true) // anti-entropy has now run
+	if !hasService(p, "web") {
 		t.Error("a service was removed because its definition is unreadable")
 	}
-	p.mustDo(200, "PUT", "/v1/agent/service/deregister/web", "")
-	p.awaitService("web", false)
+	p.MustDo(200, "PUT", "/v1/agent/service/deregister/web", "")
+	awaitService(p, "web", false)
 }
 
 // Removing a service ends its maintenance mode, even if its definition file is later
@@ -97,13 +89,13 @@ func TestServiceRemovalEndsMaintenance(t *testing.T) {
 	}
 	define()
 	p := startSingleServer(t, "-config-dir="+dir)
-	p.mustDo(200, "PUT", "/v1/agent/service/maintenance/web?enable=true", "")
+	p.MustDo(200, "PUT", "/v1/agent/service/maintenance/web?enable=true", "")
 	os.Remove(file)
-	p.mustDo(200, "PUT", "/v1/agent/reload", "")
+	p.MustDo(200, "PUT", "/v1/agent/reload", "")
 	define()
-	p.stopAndRestart(func() {})
-	p.awaitService("web", true)
-	if checks := getJSON[map[string]api.Check](p, "/v1/agent/checks"); len(checks) > 0 {
+	stopAndRestart(p, func() {})
+	awaitService(p, "web", true)
+	if checks := process.GetJSON[map[string]api.Check](p, "/v1/agent/checks"); len(checks) > 0 {
 		t.Errorf("the service is in maintenance again: %v", checks)
 	}
 }
@@ -113,11 +105,11 @@ func TestTTLCheckSurvivesRestart(t *testing.T) {
 	t.Parallel()
 	p := startSingleServer(t)
 	for _, id := range []string{"reports", "silent"} {
-		p.mustDo(200, "PUT", "/v1/agent/check/register", `{"Name":"`+id+`","TTL":"1h"}`)
-		p.mustDo(200, "PUT", "/v1/agent/check/warn/"+id+"?note=so+far", "")
+		p.MustDo(200, "PUT", "/v1/agent/check/register", `{"Name":"`+id+`","TTL":"1h"}`)
+		p.MustDo(200, "PUT", "/v1/agent/check/warn/"+id+"?note=so+far", "")
 	}
-	p.stopAndRestart(func() {
-		path := filepath.Join(p.flagValue("data-dir"), "reports.json")
+	stopAndRestart(p, func() {
+		path := filepath.Join(p.Flag("data-dir"), "reports.json")
 		b, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -126,7 +118,7 @@ func TestTTLCheckSurvivesRestart(t *testing.T) {
 		if err := json.Unmarshal(b, &saved); err != nil {
 			t.Fatal(err)
 		}
-		saved["Checks"].([]any)[1].(map[string]any)["Left"] = 0 // its TTL has expired
+		saved["Checks"].([]any)[1].(map[string]any)["Left"] = 0
 		if b, err = json.Marshal(saved); err == nil {
 			err = os.WriteFile(path, b, 0o600)
 		}
@@ -134,8 +126,9 @@ func TestTTLCheckSurvivesRestart(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	eventually(t, func() string {
-		checks := getJSON[map[string]api.Check](p, "/v1/agent/checks")
+
+	process.Eventually(t, func() string {
+		checks := process.GetJSON[map[string]api.Check](p, "/v1/agent/checks")
 		if c := checks["reports"]; c.Status != "warning" || c.Output != "so far" {
 			t.Fatalf("the last update was lost: %+v", c)
 		}
@@ -153,15 +146,15 @@ func TestServiceStaysRemovedAfterFileDeletion(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "web.json")
 	p := startSingleServer(t, "-config-dir="+dir)
-	p.mustDo(200, "PUT", "/v1/agent/service/register", `{"Name":"web","Port":77}`)
+	p.MustDo(200, "PUT", "/v1/agent/service/register", `{"Name":"web","Port":77}`)
 	if err := os.WriteFile(file, []byte(`{"service":{"name":"web","port":80}}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p.mustDo(200, "PUT", "/v1/agent/reload", "")
+	p.MustDo(200, "PUT", "/v1/agent/reload", "")
 	os.Remove(file)
-	p.mustDo(200, "PUT", "/v1/agent/reload", "")
-	p.stopAndRestart(func() {})
-	if services := getJSON[map[string]any](p, "/v1/agent/services"); services["web"] != nil {
+	p.MustDo(200, "PUT", "/v1/agent/reload", "")
+	stopAndRestart(p, func() {})
+	if services := process.GetJSON[map[string]any](p, "/v1/agent/services"); services["web"] != nil {
 		t.Error("the earlier HTTP registration returned after a restart")
 	}
 }
@@ -174,13 +167,8 @@ func TestLogFileIsReopenedOnSIGHUP(t *testing.T) {
 	if err := os.Rename(path, path+".1"); err != nil {
 		t.Fatal(err)
 	}
-	p.signal(syscall.SIGHUP)
-	eventually(t, func() string {
-		if b, err := os.ReadFile(path); !bytes.Contains(b, []byte("configuration reloaded")) {
-			return "the reload was not logged to a new file: " + string(b) + fmt.Sprint(err)
-		}
-		return ""
-	})
+	p.Signal(syscall.SIGHUP)
+	awaitFile(t, path, "configuration reloaded")
 }
 
 // A node died and all other agents then restarted, so the node exists only in the
@@ -189,14 +177,14 @@ func TestForceLeaveNodeUnknownToGossip(t *testing.T) {
 	t.Parallel()
 	p := startSingleServer(t)
 	const lost = `{"Node":"lost","Address":"192.0.2.1","Check":{"CheckID":"serfHealth","Name":"Serf Health Status","Status":"critical"}}`
-	p.mustDo(200, "PUT", "/v1/catalog/register", lost)
-	p.mustDo(200, "PUT", "/v1/catalog/register", `{"Node":"by-hand","Address":"192.0.2.2"}`)
+	p.MustDo(200, "PUT", "/v1/catalog/register", lost)
+	p.MustDo(200, "PUT", "/v1/catalog/register", `{"Node":"by-hand","Address":"192.0.2.2"}`)
 	for name, code := range map[string]int{"by-hand": 1, "nobody": 1, "lost": 0} {
-		if out, stderr, got := runCLI(t, "force-leave", "-http-addr="+p.ip+":8500", name); got != code {
+		if out, stderr, got := runCLI(t, "force-leave", p.AddrFlag(), name); got != code {
 			t.Errorf("force-leave %s: exit %d, want %d: %s%s", name, got, code, out, stderr)
 		}
 	}
-	for _, n := range getJSON[[]api.Node](p, "/v1/catalog/nodes") {
+	for _, n := range process.GetJSON[[]api.Node](p, "/v1/catalog/nodes") {
 		if n.Node == "lost" {
 			t.Error("the node is still in the catalog")
 		}

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"praetor/internal/dev/process"
 )
 
 // Every secret in this configuration contains "sesame". The checks' target requires the
@@ -52,7 +54,7 @@ func TestAgentOutputContainsNoSecrets(t *testing.T) {
 	t.Parallel()
 	target := httptest.NewServer(http.HandlerFunc(secretsTarget))
 	defer target.Close()
-	host, ip, dir := target.Listener.Addr().String(), reserveAddrs(t, 1)[0], t.TempDir()
+	host, dir := target.Listener.Addr().String(), t.TempDir()
 	file := filepath.Join(dir, "agent.hcl")
 	write := func(text string) {
 		if err := os.WriteFile(file, []byte(strings.ReplaceAll(text, "HOST", host)), 0o600); err != nil {
@@ -67,16 +69,15 @@ func TestAgentOutputContainsNoSecrets(t *testing.T) {
 		}
 	}
 	write(secretsConfig)
-	p := startAgent(t, ip, "-server", "-bootstrap", "-node=n1", "-data-dir="+filepath.Join(dir, "data"), "-bind="+ip, "-client="+ip,
-		"-log-level=trace", "-config-file="+file, "-hcl", `acl { tokens { default = "sesame-flag" } }`).awaitReady()
-	p.mustDo(200, "PUT", "/v1/agent/check/register?token=sesame-request", `{"Name": "api", "Interval": "1s",
+	p := process.StartAgent(t, "-server", "-bootstrap", "-node=n1", "-data-dir="+filepath.Join(dir, "data"),
+		"-log-level=trace", "-config-file="+file, "-hcl", `acl { tokens { default = "sesame-flag" } }`).AwaitReady()
+	p.MustDo(200, "PUT", "/v1/agent/check/register?token=sesame-request", `{"Name": "api", "Interval": "1s",
 		"HTTP": "http://me:sesame-url@`+host+`/echo?token=sesame-query", "Header": {"X-Gate": ["sesame-header"]}}`)
-	p.kill() // the API-registered check must reload its secrets from the data directory
-	checkNoSecret("the first log", p.out.String())
-	p.run()
-	p.awaitReady()
-	eventually(t, func() string {
-		checks := p.mustDo(200, "GET", "/v1/health/node/n1", "").body + p.out.String()
+	p.Kill() // the API-registered check must reload its secrets from the data directory
+	checkNoSecret("the first log", p.Output())
+	p.Start().AwaitReady()
+	process.Eventually(t, func() string {
+		checks := p.MustDo(200, "GET", "/v1/health/node/n1", "").Body + p.Output()
 		for _, want := range []string{"full=1", "/echo?token=***: 200 OK", "unsupported protocol", "302 Found", "db://", "watch handler failed", "watch handler finished"} {
 			if !strings.Contains(checks, want) {
 				return want + " is missing from " + checks
@@ -85,30 +86,28 @@ func TestAgentOutputContainsNoSecrets(t *testing.T) {
 		return ""
 	})
 	for _, path := range []string{"/v1/health/state/any", "/v1/agent/checks", "/v1/agent/self", "/debug/pprof/cmdline"} {
-		checkNoSecret(path, p.mustDo(200, "GET", path, "").body)
+		checkNoSecret(path, p.MustDo(200, "GET", path, "").Body)
 	}
 	for _, field := range []string{`"HTTP": "me:sesame@db/"`, `"TCP": "db://me:sesame@db:1"`, `"Timeout": "http://me:sesame@db"`} {
-		checkNoSecret("an error", p.mustDo(400, "PUT", "/v1/agent/check/register", `{"Name": "bad", "Interval": "1s", `+field+`}`).body)
+		checkNoSecret("an error", p.MustDo(400, "PUT", "/v1/agent/check/register", `{"Name": "bad", "Interval": "1s", `+field+`}`).Body)
 	}
 	write(`acl { tokens { agnet = "sesame-reload" } }`)
-	_, stderr, _ := runCLI(t, "reload", "-http-addr="+ip+":8500")
+	_, stderr, _ := runCLI(t, "reload", p.AddrFlag())
 	if checkNoSecret("the reload error", stderr); !strings.Contains(stderr, "agnet") {
 		t.Errorf("the reload error does not mention the invalid key: %s", stderr)
 	}
 	archive := filepath.Join(dir, "debug")
-	if _, stderr, code := runCLI(t, "debug", "-http-addr="+ip+":8500", "-duration=1s", "-archive=false", "-output="+archive); code != 0 {
-		t.Fatal(stderr)
-	}
+	mustSucceed(t, "", "debug", p.AddrFlag(), "-duration=1s", "-archive=false", "-output="+archive)
 	fs.WalkDir(os.DirFS(archive), ".", func(name string, _ fs.DirEntry, _ error) error {
 		b, _ := os.ReadFile(filepath.Join(archive, name)) // fails harmlessly for directories
 		checkNoSecret(name, string(b))
 		return nil
 	})
-	checkNoSecret("the log", p.out.String())
+	checkNoSecret("the log", p.Output())
 
 	const stored = "http://me:sesame@db/?token=sesame"
-	p.mustDo(200, "PUT", "/v1/catalog/register", `{"Node": "ext", "Address": "127.0.0.1", "Check": {"Name": "db", "Definition": {"HTTP": "`+stored+`"}}}`)
-	if got := p.mustDo(200, "GET", "/v1/health/node/ext", "").body; !strings.Contains(got, stored) {
+	p.MustDo(200, "PUT", "/v1/catalog/register", `{"Node": "ext", "Address": "127.0.0.1", "Check": {"Name": "db", "Definition": {"HTTP": "`+stored+`"}}}`)
+	if got := p.MustDo(200, "GET", "/v1/health/node/ext", "").Body; !strings.Contains(got, stored) {
 		t.Errorf("the definition for an external monitor has changed: %s", got)
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"praetor/internal/dev/process"
 )
 
 // fakeSystemd listens on a notification socket as systemd does. It returns a function
@@ -24,7 +26,7 @@ func fakeSystemd(t *testing.T, name string) func() string {
 	return func() string {
 		t.Helper()
 		b := make([]byte, 1000)
-		_ = conn.SetReadDeadline(time.Now().Add(hangTimeout))
+		_ = conn.SetReadDeadline(time.Now().Add(process.Timeout))
 		n, _, err := conn.ReadFrom(b)
 		if err != nil {
 			t.Fatal("systemd received no message: ", err)
@@ -50,23 +52,23 @@ func TestAgentReportsStateToSystemd(t *testing.T) {
 	t.Parallel()
 	name := fmt.Sprint("@praetor-agent-", os.Getpid())
 	receive := fakeSystemd(t, name)
-	ip := reserveAddrs(t, 1)[0]
-	p := startProcess(t, &agentProcess{t: t, ip: ip, wrapper: []string{"env", "NOTIFY_SOCKET=" + name},
-		args: []string{"-server", "-bootstrap-expect=3", "-data-dir=" + t.TempDir(), "-bind=" + ip, "-client=" + ip}})
+	p := &process.Agent{T: t, Wrapper: []string{"env", "NOTIFY_SOCKET=" + name}}
+	p.Args = []string{"-server", "-bootstrap-expect=3"}
+	p.Start()
 	if got := receive(); got != "READY=1" {
 		t.Fatalf("received %q, want READY=1", got)
 	}
-	if resp, err := p.do("GET", "/v1/agent/self", ""); err != nil || resp.status != 200 {
+	if resp, err := p.Do("GET", "/v1/agent/self", ""); err != nil || resp.Status != 200 {
 		t.Errorf("the agent reported readiness but does not respond: %v, %v", resp, err)
 	}
-	p.signal(syscall.SIGHUP)
+	p.Signal(syscall.SIGHUP)
 	if got := receive(); !strings.HasPrefix(got, "RELOADING=1\nMONOTONIC_USEC=") {
 		t.Errorf("received %q, want RELOADING=1", got)
 	}
 	if got := receive(); got != "READY=1" {
 		t.Errorf("received %q after the reload, want READY=1", got)
 	}
-	p.signal(syscall.SIGTERM)
+	p.Signal(syscall.SIGTERM)
 	if got := receive(); got != "STOPPING=1" {
 		t.Errorf("received %q, want STOPPING=1", got)
 	}

@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"testing"
 	"unsafe"
+
+	"praetor/internal/dev/process"
 )
 
 // openTerminal opens a pseudoterminal. Text written to user arrives at program as if it
@@ -32,16 +34,15 @@ func openTerminal(t testing.TB) (user, program *os.File) {
 }
 
 // testLockTerminalInput checks that lock passes terminal input to its command.
-func testLockTerminalInput(t *testing.T, p *agentProcess) {
+func testLockTerminalInput(t *testing.T, p *process.Agent) {
 	user, in := openTerminal(t)
-	lockCmd := newBackgroundCmd(t, "lock", "-http-addr="+p.ip+":8500", "-pass-stdin", "typed", "read word; echo got $word")
-	lockCmd.cmd.Stdin = in
-	lockCmd.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
-	lockCmd.start(t)
+	cmd := process.Praetor(t, "lock", p.AddrFlag(), "-pass-stdin", "typed", "read word; echo got $word")
+	cmd.Stdin, cmd.SysProcAttr = in, &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	lockCmd := process.Background(t, cmd)
 	if _, err := user.WriteString("hello\n"); err != nil {
 		t.Fatal(err)
 	}
-	if code := lockCmd.wait(t); code != 0 || lockCmd.out.String() != "got hello\n" {
-		t.Errorf("exit %d: %s", code, &lockCmd.out)
+	if code := lockCmd.Wait(t); code != 0 || lockCmd.Output() != "got hello\n" {
+		t.Errorf("exit %d: %s", code, lockCmd.Output())
 	}
 }

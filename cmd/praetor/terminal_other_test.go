@@ -2,6 +2,10 @@
 
 package main
 
-import "testing"
+import (
+	"testing"
 
-func testLockTerminalInput(t *testing.T, _ *agentProcess) { t.Skip("requires a Linux pseudoterminal") }
+	"praetor/internal/dev/process"
+)
+
+func testLockTerminalInput(t *testing.T, _ *process.Agent) { t.Skip("requires a Linux pseudoterminal") }

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"praetor/internal/agent/pki"
+	"praetor/internal/dev/loopback"
+	"praetor/internal/dev/process"
 )
 
 // workDir is a directory in which a test runs commands.
@@ -32,11 +34,15 @@ func newCADir(t *testing.T) *workDir {
 	return d
 }
 
+// enter makes c run in the directory.
+func (d *workDir) enter(c *exec.Cmd) { c.Dir, c.Env = d.dir, append(c.Environ(), d.env...) }
+
 func (d *workDir) run(line string) (out string, code int) {
-	c := exec.Command(binaryPath(d.t), strings.Fields(line)...)
-	c.Dir, c.Env = d.dir, append(os.Environ(), d.env...)
-	b, _ := c.CombinedOutput()
-	return string(b), c.ProcessState.ExitCode()
+	c := process.Praetor(d.t, strings.Fields(line)...)
+	d.enter(c)
+	p := process.Background(d.t, c)
+	code = p.Wait(d.t)
+	return p.Output(), code
 }
 
 // expect runs a command once, checks its exit code and output, and returns the output.
@@ -52,7 +58,7 @@ func (d *workDir) expect(code int, want, line string) string {
 // await repeats a command until its output contains want.
 func (d *workDir) await(want, line string) {
 	d.t.Helper()
-	eventually(d.t, func() string {
+	process.Eventually(d.t, func() string {
 		if out, _ := d.run(line); !strings.Contains(out, want) {
 			return fmt.Sprintf("%s: no %q in %s", line, want, out)
 		}
@@ -79,43 +85,27 @@ func (d *workDir) certConfig(stem string) string {
 	return d.caConfig() + fmt.Sprintf("cert_file = %q\nkey_file = %q\n", d.path(stem+".pem"), d.path(stem+"-key.pem"))
 }
 
-// awaitLog waits until the agent's log contains text.
-func (p *agentProcess) awaitLog(text string) {
-	p.t.Helper()
-	eventually(p.t, func() string {
-		if !strings.Contains(p.out.String(), text) {
-			return fmt.Sprintf("%s has not logged %q", p.ip, text)
-		}
-		return ""
-	})
-}
-
 // awaitWrite waits until a write through the agent succeeds.
-func (p *agentProcess) awaitWrite(path string) {
-	p.t.Helper()
-	eventually(p.t, func() string {
-		if resp, err := p.do("PUT", path, "x"); err != nil || resp.status != 200 {
-			return fmt.Sprint(p.ip, " cannot write: ", err, resp.body)
-		}
-		return ""
-	})
+func awaitWrite(p *process.Agent, path string) {
+	p.T.Helper()
+	p.AwaitResponse(200, "", "PUT", path, "x")
 }
 
 // awaitPlaintext waits until the server port responds to a plaintext connection or, if
 // want is false, closes it without sending anything.
-func (p *agentProcess) awaitPlaintext(want bool) {
-	p.t.Helper()
-	eventually(p.t, func() string {
-		c, err := net.Dial("tcp", p.ip+":8300")
+func awaitPlaintext(p *process.Agent, want bool) {
+	p.T.Helper()
+	process.Eventually(p.T, func() string {
+		c, err := net.Dial("tcp", p.IP+":8300")
 		if err != nil {
 			return err.Error()
 		}
 		defer c.Close()
-		c.SetDeadline(time.Now().Add(hangTimeout))
+		c.SetDeadline(time.Now().Add(process.Timeout))
 		// "F" is the first byte of a framed RPC connection.
 		c.Write([]byte("F"))
 		if n, _ := c.Read(make([]byte, 1)); (n == 1) != want {
-			return fmt.Sprintf("%s responded to plaintext with %d bytes", p.ip, n)
+			return fmt.Sprintf("%s responded to plaintext with %d bytes", p.IP, n)
 		}
 		return ""
 	})
@@ -157,22 +147,23 @@ func TestTLSCommandsCreateAndCheckCertificates(t *testing.T) {
 // and its check presents the agent's certificate.
 func TestTLSOnlyAgentServesAndReloads(t *testing.T) {
 	t.Parallel()
-	d, ip := newCADir(t), reserveAddrs(t, 1)[0]
-	url := "https://" + ip + ":8501"
-	p := startAgent(t, ip, "-dev", "-bind="+ip, "-client="+ip, "-http-port=-1", "-https-port=8501",
+	d, p := newCADir(t), &process.Agent{T: t, IP: loopback.Net(t) + "1"}
+	url := "https://" + p.IP + ":8501"
+	p.Args = []string{"-dev", "-http-port=-1", "-https-port=8501",
 		d.write("tls.hcl", d.certConfig("dc1-server-consul-0")), d.write("rest.hcl",
 			`verify_incoming_https = true`, `enable_agent_tls_for_checks = true`, `server_name = "localhost"`,
 			`watches = [{type = "key", key = "a", args = ["cat"]}]`,
-			`check { name = "own", interval = "200ms", timeout = "1m", http = "`+url+`/v1/status/leader" }`))
+			`check { name = "own", interval = "200ms", timeout = "1m", http = "`+url+`/v1/status/leader" }`)}
+	p.Start()
 	d.env = []string{"CONSUL_HTTP_ADDR=" + url, "CONSUL_TLS_SERVER_NAME=localhost"}
 	d.await("-ca-file", "members")
 	d.env = append(d.env, "CONSUL_CACERT=consul-agent-ca.pem")
 	d.await("-client-cert", "members")
-	d.await("expects HTTPS", "members -http-addr="+ip+":8501")
-	p.awaitLog("a handshake on the HTTPS port failed")
+	d.await("expects HTTPS", "members -http-addr="+p.IP+":8501")
+	p.AwaitLog("a handshake on the HTTPS port failed")
 	d.env = append(d.env, "CONSUL_CLIENT_CERT=dc1-cli-consul-0.pem", "CONSUL_CLIENT_KEY=dc1-cli-consul-0-key.pem")
 	d.await("Success", "kv put a 1")
-	p.awaitLog("MQ==")
+	p.AwaitLog("MQ==")
 	d.await(`"own"`, "watch -type=checks -state=passing")
 
 	cas, _ := pki.Read(d.path("consul-agent-ca.pem"))
@@ -201,27 +192,27 @@ func TestEnableTLSInRunningCluster(t *testing.T) {
 	t.Parallel()
 	d := newCADir(t)
 	servers := startThreeServers(t, d.write("server.hcl"))
-	all := append(servers, startClient(t, servers[0].ip, d.write("client.hcl")).awaitReady())
-	plainClient := startClient(t, servers[0].ip, "-node=forgotten").awaitReady()
+	all := append(servers, startClient(t, servers[0].IP, d.write("client.hcl")).AwaitReady())
+	plainClient := startClient(t, servers[0].IP, "-node=forgotten").AwaitReady()
 	for _, step := range []string{"", "verify_server_hostname = true", "verify_server_hostname = true\nverify_incoming = true"} {
-		plainClient.awaitWrite("/v1/kv/a")
+		awaitWrite(plainClient, "/v1/kv/a")
 		d.write("server.hcl", d.certConfig("dc1-server-consul-0"), step)
 		d.write("client.hcl", d.certConfig("dc1-client-consul-0"), step)
 		for _, p := range all {
-			p.mustDo(200, "PUT", "/v1/agent/reload", "")
-			p.awaitWrite("/v1/kv/a")
+			p.MustDo(200, "PUT", "/v1/agent/reload", "")
+			awaitWrite(p, "/v1/kv/a")
 		}
 	}
-	d.await("set verify_outgoing", "kv get -http-addr="+plainClient.ip+" a") // its existing connection is closed too
+	d.await("set verify_outgoing", "kv get -http-addr="+plainClient.IP+" a") // its existing connection is closed too
 	for _, p := range servers {
-		p.awaitPlaintext(false)
-		p.awaitLog("the caller needs verify_outgoing")
+		awaitPlaintext(p, false)
+		p.AwaitLog("the caller needs verify_outgoing")
 	}
 	for _, p := range all {
-		p.awaitWrite("/v1/kv/a")
+		awaitWrite(p, "/v1/kv/a")
 	}
-	d.await("serves plain HTTP", "members -http-addr=https://"+plainClient.ip)
-	plainClient.awaitLog("a client attempted HTTPS")
+	d.await("serves plain HTTP", "members -http-addr=https://"+plainClient.IP)
+	plainClient.AwaitLog("a client attempted HTTPS")
 }
 
 // A client without a certificate writes and reads in another datacenter. The requests
@@ -237,20 +228,21 @@ func TestTLSBetweenClientsAndDatacenters(t *testing.T) {
 		"auto_encrypt": {d.certConfig("dc1-server-consul-0") + serverSettings, d.certConfig("dc2-server-consul-0") + serverSettings, d.caConfig() + verifyHostname + "auto_encrypt { tls = true }"},
 	} {
 		t.Run(kind, func(t *testing.T) {
-			key, ips := "-encrypt="+newGossipKey(t), reserveAddrs(t, 2)
-			for i, ip := range ips {
-				startAgent(t, ip, "-dev", key, "-bind="+ip, "-client="+ip, fmt.Sprint("-datacenter=dc", i+1), "-retry-join-wan="+ips[0],
-					d.write(ip+".hcl", settings[i])).awaitReady().awaitPlaintext(false)
+			key, servers := "-encrypt="+newGossipKey(t), process.NewCluster(t, "", 2)
+			for i, s := range servers {
+				s.Args = []string{"-dev", key, fmt.Sprint("-datacenter=dc", i+1), "-retry-join-wan=" + servers[0].IP,
+					d.write(s.IP+".hcl", settings[i])}
+				awaitPlaintext(s.Start().AwaitReady(), false)
 			}
-			c := startClient(t, ips[0], key, d.write("client.hcl", settings[2]))
-			c.awaitWrite("/v1/kv/a?dc=dc2")
-			eventually(t, func() string {
-				if resp, err := c.do("GET", "/v1/kv/a?dc=dc2&raw&index=1", ""); resp.body != "x" {
+			c := startClient(t, servers[0].IP, key, d.write("client.hcl", settings[2]))
+			awaitWrite(c, "/v1/kv/a?dc=dc2")
+			process.Eventually(t, func() string {
+				if resp, err := c.Do("GET", "/v1/kv/a?dc=dc2&raw&index=1", ""); resp.Body != "x" {
 					return fmt.Sprint(resp, err)
 				}
 				return ""
 			})
-			c.awaitLog(`to_servers="TLS, checks`)
+			c.AwaitLog(`to_servers="TLS, checks`)
 		})
 	}
 }

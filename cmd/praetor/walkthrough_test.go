@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"praetor/internal/dev/process"
 )
 
 // configDirWith creates a configuration directory that contains files.
@@ -36,31 +38,30 @@ var walkthroughConfig = map[string]string{
 }
 
 // startWalkthrough starts the walkthrough's server and client.
-func startWalkthrough(t *testing.T, extraArgs ...string) (server, client *agentProcess, dir string) {
+func startWalkthrough(t *testing.T, extraArgs ...string) (server, client *process.Agent, dir string) {
 	t.Helper()
-	ips := reserveAddrs(t, 2)
 	dir = configDirWith(t, walkthroughConfig)
-	server = startAgent(t, ips[0], "-server", "-bootstrap", "-client="+ips[0], "-dc=local", "-node=con", "-data-dir="+t.TempDir(), "-bind="+ips[0]).awaitReady()
-	client = startAgent(t, ips[1], append([]string{"-dc=local", "-node=consul2", "-data-dir=" + t.TempDir(), "-bind=" + ips[1], "-client=" + ips[1],
-		"-join=" + ips[0], "-config-dir=" + dir}, extraArgs...)...).awaitReady()
+	server = startSingleServer(t, "-dc=local", "-node=con")
+	args := []string{"-dc=local", "-node=consul2", "-join=" + server.IP, "-config-dir=" + dir}
+	client = process.StartAgent(t, append(args, extraArgs...)...).AwaitReady()
 	return server, client, dir
 }
 
 func TestWalkthroughMembersAndNodes(t *testing.T) {
 	t.Parallel()
 	server, client, _ := startWalkthrough(t)
-	for _, p := range []*agentProcess{server, client} {
-		eventually(t, func() string {
-			nodes := getJSON[[]struct{ Node, Address string }](p, "/v1/catalog/nodes")
-			if len(nodes) != 2 || nodes[0].Node != "con" || nodes[0].Address != server.ip || nodes[1].Node != "consul2" || nodes[1].Address != client.ip {
+	for _, p := range []*process.Agent{server, client} {
+		process.Eventually(t, func() string {
+			nodes := process.GetJSON[[]struct{ Node, Address string }](p, "/v1/catalog/nodes")
+			if len(nodes) != 2 || nodes[0].Node != "con" || nodes[0].Address != server.IP || nodes[1].Node != "consul2" || nodes[1].Address != client.IP {
 				return fmt.Sprintf("want both nodes with their addresses, got %v", nodes)
 			}
 			return ""
 		})
 	}
-	for _, flag := range []string{"-http-addr=" + server.ip + ":8500", "-rpc-addr=" + server.ip + ":8400", "--http-addr=" + client.ip + ":8500"} {
+	for _, flag := range []string{server.AddrFlag(), "-rpc-addr=" + server.IP + ":8400", "--http-addr=" + client.IP + ":8500"} {
 		out, stderr, code := runCLI(t, "members", flag)
-		if code != 0 || !strings.Contains(out, "consul2") || !strings.Contains(out, server.ip+":8301") || strings.Count(out, "alive") != 2 {
+		if code != 0 || !strings.Contains(out, "consul2") || !strings.Contains(out, server.IP+":8301") || strings.Count(out, "alive") != 2 {
 			t.Errorf("praetor members %s: exit %d\n%s%s", flag, code, out, stderr)
 		}
 	}
@@ -71,16 +72,16 @@ func TestWalkthroughNodeDNS(t *testing.T) {
 	server, _, _ := startWalkthrough(t)
 	for _, name := range []string{"con.node.local.consul", "con.node.consul", "CON.Node.Consul"} {
 		for _, qtype := range []uint16{dns.TypeA, dns.TypeANY} {
-			eventually(t, func() string {
-				r := server.dig(name, qtype)
-				if len(r.Answer) == 0 || !strings.Contains(r.Answer[0].String(), server.ip) {
+			process.Eventually(t, func() string {
+				r := dig(server, name, qtype)
+				if len(r.Answer) == 0 || !strings.Contains(r.Answer[0].String(), server.IP) {
 					return fmt.Sprintf("%s %s: no address in %v", name, dns.TypeToString[qtype], r)
 				}
 				return ""
 			})
 		}
 	}
-	r := server.dig("nowhere.node.consul", dns.TypeA)
+	r := dig(server, "nowhere.node.consul", dns.TypeA)
 	if r.Rcode != dns.RcodeNameError || len(r.Ns) != 1 || r.Ns[0].Header().Rrtype != dns.TypeSOA {
 		t.Errorf("unknown name: want NXDOMAIN with SOA, got %v", r)
 	}
@@ -99,130 +100,124 @@ func TestWalkthroughKeyValue(t *testing.T) {
 	t.Parallel()
 	server, client, _ := startWalkthrough(t)
 	const path = "/v1/kv/namespaces/keyname"
-	if resp := server.mustDo(404, "GET", path, ""); resp.body != "" || resp.header.Get("X-Consul-Index") == "" {
-		t.Errorf("missing key: want an empty body and an index, got %q %v", resp.body, resp.header)
+	if resp := server.MustDo(404, "GET", path, ""); resp.Body != "" || resp.Header.Get("X-Consul-Index") == "" {
+		t.Errorf("missing key: want an empty body and an index, got %q %v", resp.Body, resp.Header)
 	}
-	if resp := server.mustDo(200, "PUT", path, "first object"); strings.TrimSpace(resp.body) != "true" {
-		t.Errorf("put: %s", resp.body)
+	if resp := server.MustDo(200, "PUT", path, "first object"); strings.TrimSpace(resp.Body) != "true" {
+		t.Errorf("put: %s", resp.Body)
 	}
-	if resp := server.mustDo(200, "PUT", path+"?cas=97", "first object"); strings.TrimSpace(resp.body) != "false" {
-		t.Errorf("put with a wrong cas: %s", resp.body)
+	if resp := server.MustDo(200, "PUT", path+"?cas=97", "first object"); strings.TrimSpace(resp.Body) != "false" {
+		t.Errorf("put with a wrong cas: %s", resp.Body)
 	}
-	for _, p := range []*agentProcess{server, client} {
+	for _, p := range []*process.Agent{server, client} {
 		for _, q := range []string{path, "/v1/kv/namespaces/?recurse"} {
-			got := getJSON[[]kvEntry](p, q)
+			got := process.GetJSON[[]kvEntry](p, q)
 			if len(got) != 1 || got[0].Key != "namespaces/keyname" || string(got[0].Value) != "first object" || got[0].ModifyIndex == 0 {
-				t.Errorf("GET %s at %s: %+v", q, p.ip, got)
+				t.Errorf("GET %s at %s: %+v", q, p.IP, got)
 			}
 		}
 	}
-	modifyIndex := getJSON[[]kvEntry](server, path)[0].ModifyIndex
-	for _, p := range []*agentProcess{server, client} { // a write wakes the blocking queries on its key
+	modifyIndex := process.GetJSON[[]kvEntry](server, path)[0].ModifyIndex
+	for _, p := range []*process.Agent{server, client} { // a write wakes the blocking queries on its key
 		type result struct {
-			resp response
+			resp process.Response
 			err  error
 		}
 		c := make(chan result, 1)
 		go func() {
-			resp, err := p.do("GET", fmt.Sprintf("%s?index=%d&wait=100s", path, modifyIndex), "")
+			resp, err := p.Do("GET", fmt.Sprintf("%s?index=%d&wait=100s", path, modifyIndex), "")
 			c <- result{resp, err}
 		}()
 		awaitBlockingQuery(t, p)
-		server.mustDo(200, "PUT", path, "object for "+url.QueryEscape(p.ip))
+		server.MustDo(200, "PUT", path, "object for "+url.QueryEscape(p.IP))
 		r := <-c
 		var got []kvEntry
-		if r.err != nil || json.Unmarshal([]byte(r.resp.body), &got) != nil || len(got) != 1 || got[0].ModifyIndex <= modifyIndex {
-			t.Fatalf("blocking query at %s: %v %+v", p.ip, r.err, r.resp)
+		if r.err != nil || json.Unmarshal([]byte(r.resp.Body), &got) != nil || len(got) != 1 || got[0].ModifyIndex <= modifyIndex {
+			t.Fatalf("blocking query at %s: %v %+v", p.IP, r.err, r.resp)
 		}
 		modifyIndex = got[0].ModifyIndex
 	}
 	started := time.Now() // without a change, the query returns when the wait expires
-	resp := client.mustDo(200, "GET", fmt.Sprintf("%s?index=%d&wait=1s", path, modifyIndex), "")
-	if d := time.Since(started); d < time.Second || resp.header.Get("X-Consul-Index") != fmt.Sprint(modifyIndex) {
-		t.Errorf("query without a change: after %v, index %s; want 1 s and %d", d, resp.header.Get("X-Consul-Index"), modifyIndex)
+	resp := client.MustDo(200, "GET", fmt.Sprintf("%s?index=%d&wait=1s", path, modifyIndex), "")
+	if d := time.Since(started); d < time.Second || resp.Header.Get("X-Consul-Index") != fmt.Sprint(modifyIndex) {
+		t.Errorf("query without a change: after %v, index %s; want 1 s and %d", d, resp.Header.Get("X-Consul-Index"), modifyIndex)
 	}
-	server.mustDo(200, "DELETE", path, "")
-	client.mustDo(404, "GET", path, "")
+	server.MustDo(200, "DELETE", path, "")
+	client.MustDo(404, "GET", path, "")
 }
 
 // awaitBlockingQuery waits until the agent has a blocking query in progress. A client
 // agent does not count the queries that it forwards, so on a client the write may come
 // first, and the query must still succeed.
-func awaitBlockingQuery(t *testing.T, p *agentProcess) {
+func awaitBlockingQuery(t *testing.T, p *process.Agent) {
 	t.Helper()
-	if resp := p.mustDo(200, "GET", "/v1/agent/self", ""); !strings.Contains(resp.body, `"Server":true`) {
+	if resp := p.MustDo(200, "GET", "/v1/agent/self", ""); !strings.Contains(resp.Body, `"Server":true`) {
 		return
 	}
-	eventually(t, func() string {
-		resp := p.mustDo(200, "GET", "/v1/agent/metrics?format=prometheus", "")
-		if !strings.Contains(resp.body, "consul_http_blocking_queries 1") {
-			return "no blocking query is in progress:\n" + resp.body
-		}
-		return ""
-	})
+	awaitText(p, "/v1/agent/metrics?format=prometheus", "consul_http_blocking_queries 1")
 }
 
 func TestWalkthroughServicesAndChecks(t *testing.T) {
 	t.Parallel()
 	server, client, dir := startWalkthrough(t, "-enable-local-script-checks")
-	eventually(t, func() string { // both scripts fail
-		critical := getJSON[[]struct{ CheckID, ServiceName, Node string }](server, "/v1/health/state/critical")
+	process.Eventually(t, func() string { // both scripts fail
+		critical := process.GetJSON[[]struct{ CheckID, ServiceName, Node string }](server, "/v1/health/state/critical")
 		if len(critical) != 2 {
 			return fmt.Sprintf("want two critical checks, got %v", critical)
 		}
 		return ""
 	})
 	for _, name := range []string{"web", "mysql"} { // ping is a node check, so it affects every service on the node
-		if r := server.dig(name+".service.consul", dns.TypeA); len(r.Answer) != 0 {
+		if r := dig(server, name+".service.consul", dns.TypeA); len(r.Answer) != 0 {
 			t.Errorf("%s is critical but was returned: %v", name, r)
 		}
 	}
 	os.WriteFile(filepath.Join(dir, "ping.json"), []byte(`{"check": {"name": "ping", "script": "true", "interval": "1s"}}`), 0o644)
-	client.signal(syscall.SIGHUP)
-	eventually(t, func() string {
-		r := server.dig("mysql.service.consul", dns.TypeSRV)
+	client.Signal(syscall.SIGHUP)
+	process.Eventually(t, func() string {
+		r := dig(server, "mysql.service.consul", dns.TypeSRV)
 		if len(r.Answer) != 1 || r.Answer[0].(*dns.SRV).Port != 3306 || len(r.Extra) == 0 {
 			return fmt.Sprintf("SRV of mysql: %v", r)
 		}
 		return ""
 	})
-	if r := client.dig("db.mysql.service.consul", dns.TypeSRV); len(r.Answer) != 1 {
+	if r := dig(client, "db.mysql.service.consul", dns.TypeSRV); len(r.Answer) != 1 {
 		t.Errorf("SRV of mysql by its tag: %v", r)
 	}
-	if r := client.dig("slave.mysql.service.consul", dns.TypeSRV); len(r.Answer) != 0 {
+	if r := dig(client, "slave.mysql.service.consul", dns.TypeSRV); len(r.Answer) != 0 {
 		t.Errorf("SRV of mysql by a tag that it does not have: %v", r)
 	}
-	for _, p := range []*agentProcess{server, client} {
-		got := getJSON[[]struct {
+	for _, p := range []*process.Agent{server, client} {
+		got := process.GetJSON[[]struct {
 			Node, Address, ServiceName string
 			ServicePort                int
 			ServiceTags                []string
 		}](p, "/v1/catalog/service/mysql")
-		if len(got) != 1 || got[0].Node != "consul2" || got[0].Address != client.ip || got[0].ServicePort != 3306 || fmt.Sprint(got[0].ServiceTags) != "[mysql db]" {
-			t.Errorf("catalog/service/mysql at %s: %+v", p.ip, got)
+		if len(got) != 1 || got[0].Node != "consul2" || got[0].Address != client.IP || got[0].ServicePort != 3306 || fmt.Sprint(got[0].ServiceTags) != "[mysql db]" {
+			t.Errorf("catalog/service/mysql at %s: %+v", p.IP, got)
 		}
 	}
-	if r := server.dig("web.service.consul", dns.TypeA); len(r.Answer) != 0 {
+	if r := dig(server, "web.service.consul", dns.TypeA); len(r.Answer) != 0 {
 		t.Errorf("web is critical but was returned: %v", r)
 	}
 
 	// SIGHUP applies added and changed definitions.
 	os.WriteFile(filepath.Join(dir, "redis.json"), []byte(`{"service": {"name": "redis", "port": 6379}}`), 0o644)
 	os.WriteFile(filepath.Join(dir, "web.json"), []byte(`{"service": {"name": "web", "port": 80, "check": {"script": "true", "interval": "1s"}}}`), 0o644)
-	client.signal(syscall.SIGHUP)
-	eventually(t, func() string {
-		if r := server.dig("redis.service.consul", dns.TypeSRV); len(r.Answer) != 1 {
+	client.Signal(syscall.SIGHUP)
+	process.Eventually(t, func() string {
+		if r := dig(server, "redis.service.consul", dns.TypeSRV); len(r.Answer) != 1 {
 			return fmt.Sprintf("SRV of redis: %v", r)
 		}
-		if r := server.dig("web.service.consul", dns.TypeA); len(r.Answer) != 1 {
+		if r := dig(server, "web.service.consul", dns.TypeA); len(r.Answer) != 1 {
 			return fmt.Sprintf("web is passing but was not returned: %v", r)
 		}
 		return ""
 	})
 	os.Remove(filepath.Join(dir, "redis.json"))
-	client.signal(syscall.SIGHUP)
-	eventually(t, func() string {
-		if r := server.dig("redis.service.consul", dns.TypeSRV); r.Rcode != dns.RcodeNameError {
+	client.Signal(syscall.SIGHUP)
+	process.Eventually(t, func() string {
+		if r := dig(server, "redis.service.consul", dns.TypeSRV); r.Rcode != dns.RcodeNameError {
 			return fmt.Sprintf("redis was removed but is still returned: %v", r)
 		}
 		return ""
@@ -232,21 +227,21 @@ func TestWalkthroughServicesAndChecks(t *testing.T) {
 func TestScriptChecksAreDisabledByDefault(t *testing.T) {
 	t.Parallel()
 	server, _, _ := startWalkthrough(t)
-	eventually(t, func() string {
-		for _, c := range getJSON[[]struct{ CheckID, Output string }](server, "/v1/health/state/critical") {
+	process.Eventually(t, func() string {
+		for _, c := range process.GetJSON[[]struct{ CheckID, Output string }](server, "/v1/health/state/critical") {
 			if strings.Contains(c.Output, "-enable-local-script-checks") {
 				return ""
 			}
 		}
 		return "no check explains how to enable scripts"
 	})
-	eventually(t, func() string { // ping is disabled too, but does not remove mysql from DNS
-		if r := server.dig("mysql.service.consul", dns.TypeSRV); len(r.Answer) != 1 {
+	process.Eventually(t, func() string { // ping is disabled too, but does not remove mysql from DNS
+		if r := dig(server, "mysql.service.consul", dns.TypeSRV); len(r.Answer) != 1 {
 			return fmt.Sprintf("SRV of mysql: %v", r)
 		}
 		return ""
 	})
-	if r := server.dig("web.service.consul", dns.TypeA); len(r.Answer) != 0 {
+	if r := dig(server, "web.service.consul", dns.TypeA); len(r.Answer) != 0 {
 		t.Errorf("web was returned although its check is not running: %v", r)
 	}
 }
@@ -254,18 +249,18 @@ func TestScriptChecksAreDisabledByDefault(t *testing.T) {
 func TestInterruptedClientLeaves(t *testing.T) {
 	t.Parallel()
 	server, client, _ := startWalkthrough(t)
-	eventually(t, func() string {
-		if n := getJSON[[]struct{ Node string }](server, "/v1/catalog/nodes"); len(n) != 2 {
+	process.Eventually(t, func() string {
+		if n := process.GetJSON[[]struct{ Node string }](server, "/v1/catalog/nodes"); len(n) != 2 {
 			return fmt.Sprintf("want two nodes, got %v", n)
 		}
 		return ""
 	})
-	client.signal(syscall.SIGINT)
-	if code := client.wait(); code != 0 {
+	client.Signal(syscall.SIGINT)
+	if code := client.Wait(t); code != 0 {
 		t.Errorf("exit code %d", code)
 	}
-	eventually(t, func() string {
-		if n := getJSON[[]struct{ Node string }](server, "/v1/catalog/nodes"); len(n) != 1 {
+	process.Eventually(t, func() string {
+		if n := process.GetJSON[[]struct{ Node string }](server, "/v1/catalog/nodes"); len(n) != 1 {
 			return fmt.Sprintf("the client left, but the catalog has %v", n)
 		}
 		return ""
@@ -274,18 +269,12 @@ func TestInterruptedClientLeaves(t *testing.T) {
 
 func TestDevAgentServesHTTPAndDNS(t *testing.T) {
 	t.Parallel()
-	ip := reserveAddrs(t, 1)[0]
 	started := time.Now()
-	p := startAgent(t, ip, "-dev", "-bind="+ip, "-client="+ip)
-	eventually(t, func() string {
-		if resp, err := p.do("PUT", "/v1/kv/first", "x"); err != nil || resp.status != 200 {
-			return fmt.Sprint(err, resp)
-		}
-		return ""
-	})
+	p := process.StartAgent(t, "-dev")
+	awaitWrite(p, "/v1/kv/first")
 	t.Logf("first write accepted after %v", time.Since(started).Round(time.Millisecond))
-	eventually(t, func() string {
-		if r := p.dig("consul.service.consul", dns.TypeA); len(r.Answer) != 1 {
+	process.Eventually(t, func() string {
+		if r := dig(p, "consul.service.consul", dns.TypeA); len(r.Answer) != 1 {
 			return fmt.Sprintf("consul.service.consul: %v", r)
 		}
 		return ""

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"praetor/api"
+	"praetor/internal/dev/process"
 )
 
 // An agent can perform any operation in another datacenter: it sends the request to a
@@ -14,16 +15,12 @@ import (
 // errors and 'members -wan -check' must report its address.
 func TestCommandReachesAnotherDatacenter(t *testing.T) {
 	t.Parallel()
-	ips := reserveAddrs(t, 3)
-	agent := func(i int, dc string, extraArgs ...string) *agentProcess {
-		return startAgent(t, ips[i], append([]string{"-dc=" + dc, "-bind=" + ips[i], "-client=" + ips[i], "-data-dir=" + t.TempDir()}, extraArgs...)...)
-	}
-	west := agent(0, "west", "-server", "-bootstrap", "-node=w").awaitReady()
-	east := agent(1, "east", "-server", "-bootstrap", "-node=e", "-retry-join-wan="+west.ip).awaitReady()
-	client := agent(2, "east", "-node=c", "-retry-join="+east.ip).awaitReady()
-	east.awaitMembers("?wan=1", api.MemberAlive, "e.east", "w.west")
+	west := startSingleServer(t, "-dc=west", "-node=w")
+	east := startSingleServer(t, "-dc=east", "-node=e", "-retry-join-wan="+west.IP)
+	client := process.StartAgent(t, "-dc=east", "-node=c", "-retry-join="+east.IP).AwaitReady()
+	awaitMembers(east, "?wan=1", api.MemberAlive, "e.east", "w.west")
 
-	env := []string{"CONSUL_HTTP_ADDR=" + client.ip + ":8500"}
+	env := []string{"CONSUL_HTTP_ADDR=" + client.IP + ":8500"}
 	mustRun := func(code int, want string, args ...string) {
 		t.Helper()
 		if out, stderr, got := runCLIWithEnv(t, env, args...); got != code || !strings.Contains(out+stderr, want) {
@@ -37,21 +34,21 @@ func TestCommandReachesAnotherDatacenter(t *testing.T) {
 	mustRun(0, "Saved", "snapshot", "save", westFlag, saved)
 	mustRun(0, "Success", "kv", "delete", westFlag, "a")
 	mustRun(0, "Restored", "snapshot", "restore", westFlag, saved)
-	west.awaitValue("a", "1")
-	client.mustDo(404, "GET", "/v1/kv/a", "")
+	awaitValue(west, "a", "1")
+	client.MustDo(404, "GET", "/v1/kv/a", "")
 	mustRun(0, "w ", "catalog", "nodes", westFlag)
 	mustRun(0, "west", "catalog", "datacenters")
 	mustRun(0, "held", "lock", westFlag, "jobs/backup", "echo held")
-	mustRun(0, west.ip+":8300", "operator", "raft", "list-peers", westFlag)
+	mustRun(0, west.IP+":8300", "operator", "raft", "list-peers", westFlag)
 	mustRun(0, "", "event", westFlag, "-name=deploy")
-	west.awaitText("/v1/event/list", `"deploy"`)
+	awaitText(west, "/v1/event/list", `"deploy"`)
 	mustRun(0, "w.west", "members", "-wan", "-check")
 
-	west.kill()
+	west.Kill()
 	mustRun(1, "Remote DC has no server currently reachable", "kv", "get", westFlag, "a")
-	mustRun(1, "requests failed at "+west.ip+":8300", "members", "-wan", "-check")
+	mustRun(1, "requests failed at "+west.IP+":8300", "members", "-wan", "-check")
 	mustRun(1, "Known datacenters: east, west.", "kv", "get", "-datacenter=north", "a")
-	out, _, _ := runCLI(t, "info", "-http-addr="+east.ip+":8500")
+	out, _, _ := runCLI(t, "info", east.AddrFlag())
 	if !strings.Contains(out, "west_failed = 1") {
 		t.Errorf("info does not report the failed request:\n%s", out)
 	}

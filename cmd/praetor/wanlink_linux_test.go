@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 	"unsafe"
+
+	"praetor/internal/dev/process"
 )
 
 // wanLink connects two datacenters, each of which is a host on a lan. Every packet
@@ -94,43 +96,44 @@ func TestLinkBetweenDatacenters(t *testing.T) {
 	l, ips := newLAN(t, 2)
 	link, wan := newWANLink(t, l)
 	dir := configDirWith(t, map[string]string{"gossip.json": `{"gossip_wan": {"probe_interval": "500ms", "probe_timeout": "300ms", "suspicion_mult": 4}}`})
-	ps := make([]*agentProcess, 2)
+	ps := make(process.Cluster, 2)
 	for i := range ps {
-		ps[i] = startProcess(t, &agentProcess{t: t, ip: ips[i], wrapper: []string{"ip", "netns", "exec", l.host(i)}, args: []string{
-			"-server", "-bootstrap", fmt.Sprintf("-dc=dc%d", i+1), "-node=s1", "-bind=" + wan[i], "-client=" + ips[i],
-			"-data-dir=" + t.TempDir(), "-config-dir=" + dir, "-retry-join-wan=" + wan[0], "-retry-join-wan=" + wan[1]}})
+		ps[i] = l.agent(i, ips[i])
+		ps[i].Args = []string{"-server", "-bootstrap", fmt.Sprintf("-dc=dc%d", i+1), "-node=s1", "-bind=" + wan[i],
+			"-config-dir=" + dir, "-retry-join-wan=" + wan[0], "-retry-join-wan=" + wan[1]}
+		ps[i].Start()
 	}
-	dc1, dc2 := ps[0].awaitReady(), ps[1].awaitReady()
+	dc1, dc2 := ps[0].AwaitReady(), ps[1].AwaitReady()
 	checkRemoteValue := func(want string) func() string {
 		return func() string {
 			started := time.Now()
-			resp, err := dc1.do("GET", "/v1/kv/a?raw&dc=dc2", "")
-			if err != nil || resp.body != want {
-				return fmt.Sprintf("a in dc2 is not %q: %v %d %s", want, err, resp.status, resp.body)
+			resp, err := dc1.Do("GET", "/v1/kv/a?raw&dc=dc2", "")
+			if err != nil || resp.Body != want {
+				return fmt.Sprintf("a in dc2 is not %q: %v %d %s", want, err, resp.Status, resp.Body)
 			}
 			t.Logf("read a from dc2 in %v", time.Since(started).Round(time.Millisecond))
 			return ""
 		}
 	}
-	dc2.mustDo(200, "PUT", "/v1/kv/a", "1")
-	eventually(t, checkRemoteValue("1"))
+	dc2.MustDo(200, "PUT", "/v1/kv/a", "1")
+	process.Eventually(t, checkRemoteValue("1"))
 
 	link.delay.Store(int64(100 * time.Millisecond))
-	dc1.mustDo(200, "PUT", "/v1/kv/a?dc=dc2", "slow")
-	eventually(t, checkRemoteValue("slow"))
+	dc1.MustDo(200, "PUT", "/v1/kv/a?dc=dc2", "slow")
+	process.Eventually(t, checkRemoteValue("slow"))
 
 	// A blocking query is waiting in dc2 when the link is partitioned.
-	index := dc1.mustDo(200, "GET", "/v1/kv/a?dc=dc2", "").header.Get("X-Consul-Index")
-	waiting := make(chan response, 1)
+	index := dc1.MustDo(200, "GET", "/v1/kv/a?dc=dc2", "").Header.Get("X-Consul-Index")
+	waiting := make(chan process.Response, 1)
 	go func() {
-		resp, _ := dc1.do("GET", "/v1/kv/a?dc=dc2&wait=5s&index="+index, "")
+		resp, _ := dc1.Do("GET", "/v1/kv/a?dc=dc2&wait=5s&index="+index, "")
 		waiting <- resp
 	}()
 	link.partitioned.Store(true)
 	for i, p := range ps {
-		p.mustDo(200, "PUT", "/v1/kv/local", "available")
-		eventually(t, func() string {
-			for _, m := range getJSON[[]struct {
+		p.MustDo(200, "PUT", "/v1/kv/local", "available")
+		process.Eventually(t, func() string {
+			for _, m := range process.GetJSON[[]struct {
 				Name   string
 				Status int
 			}](p, "/v1/agent/members?wan=1") {
@@ -138,20 +141,20 @@ func TestLinkBetweenDatacenters(t *testing.T) {
 					return ""
 				}
 			}
-			return p.ip + " has not detected that the other datacenter is unreachable"
+			return p.IP + " has not detected that the other datacenter is unreachable"
 		})
 	}
-	if resp := <-waiting; resp.status == 200 {
-		t.Errorf("a query across the partition returned %s", resp.body)
+	if resp := <-waiting; resp.Status == 200 {
+		t.Errorf("a query across the partition returned %s", resp.Body)
 	}
 	started := time.Now()
-	resp, err := dc1.do("GET", "/v1/kv/a?dc=dc2", "")
-	if err != nil || resp.status != 500 {
-		t.Errorf("read across the partition: %v %d %s", err, resp.status, resp.body)
+	resp, err := dc1.Do("GET", "/v1/kv/a?dc=dc2", "")
+	if err != nil || resp.Status != 500 {
+		t.Errorf("read across the partition: %v %d %s", err, resp.Status, resp.Body)
 	}
-	t.Logf("after %v a read across the partition returned: %s", time.Since(started).Round(time.Millisecond), resp.body)
+	t.Logf("after %v a read across the partition returned: %s", time.Since(started).Round(time.Millisecond), resp.Body)
 
 	link.partitioned.Store(false)
 	link.delay.Store(int64(5 * time.Millisecond))
-	eventually(t, checkRemoteValue("slow"))
+	process.Eventually(t, checkRemoteValue("slow"))
 }

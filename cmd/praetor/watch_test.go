@@ -6,16 +6,17 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"praetor/internal/dev/process"
 )
 
 // A check fails with different output each time. A watch on the passing instances gets
 // the same result each time, so its command must not run.
 func TestWatchRunsOnlyForRealChanges(t *testing.T) {
 	t.Parallel()
-	ip := reserveAddrs(t, 1)[0]
-	p := startAgent(t, ip, "-server", "-bootstrap", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir()).awaitReady()
+	p := startSingleServer(t)
 	register := func(node, status, output string) {
-		p.mustDo(200, "PUT", "/v1/catalog/register", fmt.Sprintf(`{"Node": %q, "Address": "192.0.2.1", "Service": {"Service": "web"},
+		p.MustDo(200, "PUT", "/v1/catalog/register", fmt.Sprintf(`{"Node": %q, "Address": "192.0.2.1", "Service": {"Service": "web"},
 			"Check": {"CheckID": "c", "ServiceID": "web", "Status": %q, "Output": %q}}`, node, status, output))
 	}
 	outFile := filepath.Join(t.TempDir(), "seen")
@@ -25,7 +26,7 @@ func TestWatchRunsOnlyForRealChanges(t *testing.T) {
 	}
 	awaitNode := func(node string) {
 		t.Helper()
-		eventually(t, func() string {
+		process.Eventually(t, func() string {
 			if all := states(); !strings.Contains(all[len(all)-1], fmt.Sprintf("%q", node)) {
 				return "the command has not seen " + node
 			}
@@ -33,7 +34,7 @@ func TestWatchRunsOnlyForRealChanges(t *testing.T) {
 		})
 	}
 	register("good", "passing", "")
-	startBackground(t, "watch", "-http-addr="+ip+":8500", "-type=service", "-service=web", "-passingonly", "cat >> "+outFile)
+	startBackground(t, "watch", p.AddrFlag(), "-type=service", "-service=web", "-passingonly", "cat >> "+outFile)
 	awaitNode("good")
 	for i := range 200 {
 		register("bad", "critical", fmt.Sprint("attempt ", i))
