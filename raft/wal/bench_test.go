@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"testing"
 
 	"praetor/raft"
@@ -82,4 +83,69 @@ func BenchmarkRestart(b *testing.B) {
 		}
 		w.Close()
 	}
+}
+
+// BenchmarkConcurrentWriters runs writers that each append an entry and wait for it to
+// become durable. Each sync covers all waiting writers.
+func BenchmarkConcurrentWriters(b *testing.B) {
+	for _, writers := range []int{1, 16, 64} {
+		b.Run(fmt.Sprintf("%d writers", writers), func(b *testing.B) {
+			w, _, err := wal.Open(osDisk(b), wal.Options{})
+			if err != nil {
+				b.Fatal(err)
+			}
+			requests := make(chan chan struct{}, writers)
+			syncs := make(chan int, 1)
+			go func() { syncs <- groupCommit(b, w, requests) }()
+			b.ReportAllocs()
+			b.ResetTimer()
+			var wg sync.WaitGroup
+			for i := range writers {
+				wg.Go(func() {
+					durable := make(chan struct{}, 1)
+					for n := i; n < b.N; n += writers {
+						requests <- durable
+						<-durable
+					}
+				})
+			}
+			wg.Wait()
+			b.StopTimer()
+			b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "entries/s")
+			close(requests)
+			b.ReportMetric(float64(b.N)/float64(<-syncs), "entries/sync")
+			if err := w.Close(); err != nil {
+				b.Fatal(err)
+			}
+		})
+	}
+}
+
+// groupCommit repeatedly appends an entry for each waiting request, syncs once, and
+// notifies all the requesters. It returns the number of syncs.
+func groupCommit(b *testing.B, w *wal.WAL, requests <-chan chan struct{}) (syncs int) {
+	var waiting []chan struct{}
+	entry := benchEntries(0, 1)
+	add := func(r chan struct{}) {
+		entry[0].Index++
+		if err := w.Append(raft.Write{Entries: entry}); err != nil {
+			b.Error(err)
+		}
+		waiting = append(waiting, r)
+	}
+	for r := range requests {
+		add(r)
+		for range len(requests) {
+			add(<-requests)
+		}
+		if err := w.Sync(); err != nil {
+			b.Error(err)
+		}
+		for _, r := range waiting {
+			r <- struct{}{}
+		}
+		waiting = waiting[:0]
+		syncs++
+	}
+	return syncs
 }
