@@ -79,7 +79,7 @@ type Config struct {
 	AskDatacenter func(datacenter string, r *http.Request) (*http.Response, error)
 	// Elsewhere returns the failover datacenters for prepared queries, along with a
 	// function that queries them. It is nil if there are no other datacenters.
-	Elsewhere func(context.Context) catalog.Elsewhere
+	Elsewhere func(context.Context) catalog.RemoteDatacenters
 	// Gossip returns the current members of the local gossip pool. If nil, no members
 	// are reported.
 	Gossip func(context.Context) []GossipMember
@@ -131,7 +131,7 @@ func New(cfg Config) *API {
 		cfg.Seed = entropy.Source{}.Seed
 	}
 	if cfg.Elsewhere == nil {
-		cfg.Elsewhere = func(context.Context) (none catalog.Elsewhere) { return none }
+		cfg.Elsewhere = func(context.Context) (none catalog.RemoteDatacenters) { return none }
 	}
 	if cfg.Gossip == nil {
 		cfg.Gossip = func(context.Context) []GossipMember { return nil }

@@ -47,7 +47,7 @@
 //   - Deletes and replacements are strict. They are rejected if a misspelled or ignored
 //     parameter may have been intended to limit their scope.
 //
-// See testdata/helped.txt for lenient examples and testdata/exact.txt for strict ones.
+// See testdata/lenient.txt for lenient examples and testdata/strict.txt for strict ones.
 //
 // # Source files
 //

@@ -218,9 +218,9 @@ func (a *API) addOriginHeaders(r *http.Request) *http.Request {
 
 // queryOrigin returns the origin of a request, from ?near and the headers set by
 // addOriginHeaders.
-func queryOrigin(c *call) catalog.Asker {
+func queryOrigin(c *call) catalog.QuerySource {
 	addr, _ := netip.ParseAddr(c.r.Header.Get(header.Client)) // the zero Addr means unknown
-	return catalog.Asker{Near: c.params.text("near"), Node: c.r.Header.Get(header.Agent), Addr: addr}
+	return catalog.QuerySource{Near: c.params.text("near"), Node: c.r.Header.Get(header.Agent), Addr: addr}
 }
 
 // QueryBody is the body of POST /v1/query and of PUT /v1/query/:id.

@@ -65,8 +65,8 @@ func newWorld() *world {
 
 // remoteDatacenters simulates two other datacenters: dc2 is unreachable, and dc3 has an
 // instance of every service.
-func remoteDatacenters(context.Context) catalog.Elsewhere {
-	return catalog.Elsewhere{Nearest: []string{"dc2", "dc3"}, Ask: func(dc string, q *catalog.Query) ([]catalog.Instance, error) {
+func remoteDatacenters(context.Context) catalog.RemoteDatacenters {
+	return catalog.RemoteDatacenters{Nearest: []string{"dc2", "dc3"}, Ask: func(dc string, q *catalog.Query) ([]catalog.Instance, error) {
 		if dc == "dc2" {
 			return nil, errors.New("connection refused")
 		}

@@ -145,13 +145,13 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// patientAgent registers a service only after the client has stopped sending.
-type patientAgent struct {
+// lateRegisteringAgent registers a service only after the client has stopped sending.
+type lateRegisteringAgent struct {
 	*apitest.Agent
 	hangups chan context.Context
 }
 
-func (a patientAgent) RegisterService(ctx context.Context, _ api.ServiceDefinition, _ bool) error {
+func (a lateRegisteringAgent) RegisterService(ctx context.Context, _ api.ServiceDefinition, _ bool) error {
 	<-(<-a.hangups).Done()
 	return ctx.Err()
 }
@@ -159,7 +159,7 @@ func (a patientAgent) RegisterService(ctx context.Context, _ api.ServiceDefiniti
 func TestHalfClosedClientGetsResponse(t *testing.T) {
 	for _, client := range []http1{{}, {tls: true}, {unix: true}} {
 		client.version, client.halfClose = "1.1", true
-		store, agent := apitest.NewStore(), patientAgent{&apitest.Agent{}, make(chan context.Context, 2)}
+		store, agent := apitest.NewStore(), lateRegisteringAgent{&apitest.Agent{}, make(chan context.Context, 2)}
 		a := api.New(api.Config{Datacenter: "dc1", Store: store, Agent: agent})
 		front := client.connect(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			agent.hangups <- progress.UntilHangup(w, r)

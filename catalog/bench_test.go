@@ -118,7 +118,7 @@ func BenchmarkQuery(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		q, _, err := s.Resolve("geo-web-a", nil)
-		if err != nil || len(s.Execute(q, Asker{}, Elsewhere{}, rng).Instances) != 5 {
+		if err != nil || len(s.Execute(q, QuerySource{}, RemoteDatacenters{}, rng).Instances) != 5 {
 			b.Fatal(err)
 		}
 	}

@@ -14,3 +14,13 @@ const OpLocate = OpUpdateCoordinates
 //
 // Deprecated: Use [PassthroughMetaPrefix].
 const KeptField = PassthroughMetaPrefix
+
+// Asker is the former name of [QuerySource].
+//
+// Deprecated: Use [QuerySource].
+type Asker = QuerySource
+
+// Elsewhere is the former name of [RemoteDatacenters].
+//
+// Deprecated: Use [RemoteDatacenters].
+type Elsewhere = RemoteDatacenters

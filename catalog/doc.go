@@ -100,7 +100,7 @@
 // is a template.
 //
 // [State.Execute] runs the query against the instances in this datacenter, and
-// fails over to other datacenters ([Elsewhere]) if none match. A query that is
+// fails over to other datacenters ([RemoteDatacenters]) if none match. A query that is
 // bound to a session is deleted when the session ends (EndSession).
 //
 // # Formats

@@ -15,8 +15,8 @@ const (
 	NearIP    = "_ip"    // the node that has the client's address
 )
 
-// Asker describes the client that executes a query.
-type Asker struct {
+// QuerySource describes the client that executes a query.
+type QuerySource struct {
 	Near string     // overrides the query's Near if not empty
 	Node string     // the agent that received the request
 	Addr netip.Addr // the client's address; the zero Addr means unknown
@@ -29,9 +29,9 @@ type Asker struct {
 	IPv6 bool
 }
 
-// Elsewhere lists the remote datacenters to which a query can fail over, and provides a
+// RemoteDatacenters lists the remote datacenters to which a query can fail over, and provides a
 // function to query them. The zero value lists none.
-type Elsewhere struct {
+type RemoteDatacenters struct {
 	// Nearest lists the names of the other datacenters, nearest first.
 	Nearest []string
 	// Incomplete indicates that Nearest may be missing some datacenters.
@@ -46,17 +46,17 @@ type Elsewhere struct {
 type Execution struct {
 	Instances  []Instance
 	Sorted     bool   // whether sorted by distance; if not, the order is random
-	Partial    bool   `json:",omitempty"` // whether Asker.Limit may have left out matching instances
+	Partial    bool   `json:",omitempty"` // whether QuerySource.Limit may have left out matching instances
 	Datacenter string // datacenter of the instances; "" means the local one
 	Failovers  int    // number of other datacenters queried
-	Silent     int    // number of those that did not respond, plus one if Elsewhere.Incomplete may hide more
+	Silent     int    // number of those that did not respond, plus one if RemoteDatacenters.Incomplete may hide more
 }
 
 // Execute runs a query returned by Resolve. The result contains the matching instances
 // in this datacenter or, if there are none, those of the first failover datacenter that
 // has any. Unknown datacenters are skipped. A datacenter that fails is treated as
 // having no instances.
-func (s *State) Execute(q *Query, client Asker, remote Elsewhere, rng *rand.Rand) Execution {
+func (s *State) Execute(q *Query, client QuerySource, remote RemoteDatacenters, rng *rand.Rand) Execution {
 	e := s.executeLocally(q, client, rng)
 	if len(e.Instances) > 0 || client.IPv6 {
 		return e
@@ -82,7 +82,7 @@ func (s *State) Execute(q *Query, client Asker, remote Elsewhere, rng *rand.Rand
 }
 
 // executeLocally returns the instances that q selects in this datacenter.
-func (s *State) executeLocally(q *Query, client Asker, rng *rand.Rand) (e Execution) {
+func (s *State) executeLocally(q *Query, client QuerySource, rng *rand.Rand) (e Execution) {
 	f, limit, near := q.Service.filter(), client.Limit, s.nearNode(q, client)
 	f.IPv6 = client.IPv6
 	if from, _ := s.Coordinate(near, nil); from != nil {
@@ -108,7 +108,7 @@ func shuffle(instances []Instance, rng *rand.Rand) {
 
 // nearNode returns the node from which distances are measured when sorting instances,
 // or "" if there is none.
-func (s *State) nearNode(q *Query, client Asker) string {
+func (s *State) nearNode(q *Query, client QuerySource) string {
 	switch near := cmp.Or(client.Near, q.Service.Near); near {
 	case NearAgent:
 		return client.Node

@@ -94,13 +94,13 @@ func (r *scriptRunner) execute(c script.Command) string {
 	if err != nil {
 		return err.Error()
 	}
-	client := Asker{Near: c.Named["near"], Node: c.Named["node"]}
+	client := QuerySource{Near: c.Named["near"], Node: c.Named["node"]}
 	if c.Has("ip") {
 		client.Addr = netip.MustParseAddr(c.Named["ip"])
 	}
 	var requests []string
 	hosts := map[string][]string{}
-	remote := Elsewhere{Ask: func(dc string, q *Query) (found []Instance, err error) {
+	remote := RemoteDatacenters{Ask: func(dc string, q *Query) (found []Instance, err error) {
 		requests = append(requests, fmt.Sprintf("queries %s for %s", dc, q.Service.Service))
 		if hosts[dc] == nil {
 			return nil, errors.New("unreachable")

@@ -181,9 +181,11 @@ func TestSmallReadsAllocateLittleInLargeCatalog(t *testing.T) {
 		"Select": func() { s.Select("web", Filter{Tags: []string{"canary"}}, nil) },
 		"Sample": func() { s.Sample("web", Filter{}, 8, rng) },
 		"Execute by tag": func() {
-			s.Execute(&Query{Service: ServiceQuery{Service: "web", Tags: []string{"canary"}}}, Asker{}, Elsewhere{}, rng)
+			s.Execute(&Query{Service: ServiceQuery{Service: "web", Tags: []string{"canary"}}}, QuerySource{}, RemoteDatacenters{}, rng)
 		},
-		"Execute, limited":  func() { s.Execute(&Query{Service: ServiceQuery{Service: "web"}}, Asker{Limit: 8}, Elsewhere{}, rng) },
+		"Execute, limited": func() {
+			s.Execute(&Query{Service: ServiceQuery{Service: "web"}}, QuerySource{Limit: 8}, RemoteDatacenters{}, rng)
+		},
 		"NodesWithMeta":     func() { s.NodesWithMeta(rack, nil) },
 		"InstancesWithMeta": func() { s.InstancesWithMeta(rack, nil) },
 		"ChecksWithMeta":    func() { s.ChecksWithMeta(Passing, rack, nil) },

@@ -44,12 +44,16 @@ type SOA struct {
 type Instances struct {
 	OnlyPassing bool // also exclude instances with a warning
 	NodeMetaTXT bool // add TXT records with node metadata to SRV and node answers
-	// MostAddresses is the maximum number of addresses in an answer, even over TCP. The
+	// MaxAddresses is the maximum number of addresses in an answer, even over TCP. The
 	// client is not told that there are more. Zero means no limit.
-	MostAddresses int
+	MaxAddresses int
 	// TranslateWAN returns the WAN addresses of nodes and instances in other
 	// datacenters instead of their LAN addresses.
 	TranslateWAN bool
+	// MostAddresses applies if MaxAddresses is zero.
+	//
+	// Deprecated: Use MaxAddresses.
+	MostAddresses int
 }
 
 // UDPLimits controls how answers that are too large for UDP are handled.

@@ -16,10 +16,10 @@ import (
 type oneServiceSource struct{}
 
 func (oneServiceSource) Node(context.Context, string, string) (*catalog.Node, error) { return nil, nil }
-func (oneServiceSource) ByAddress(context.Context, string, netip.Addr) (Holders, error) {
-	return Holders{}, nil
+func (oneServiceSource) ByAddress(context.Context, string, netip.Addr) (AddressOwners, error) {
+	return AddressOwners{}, nil
 }
-func (oneServiceSource) Query(context.Context, *rand.Rand, string, string, catalog.Asker) (*QueryAnswer, error) {
+func (oneServiceSource) Query(context.Context, *rand.Rand, string, string, catalog.QuerySource) (*QueryAnswer, error) {
 	return nil, nil
 }
 func (oneServiceSource) Datacenters(context.Context) ([]string, error) { return []string{"dc1"}, nil }

@@ -209,11 +209,11 @@ func (l *lookup) reverseRecords(ctx context.Context) ([]record, error) {
 	parent, _ := dns.NextLabel(l.owner, 0)
 	l.apexName = l.owner[parent:]
 	dc := l.h.cfg.Datacenter
-	holders, err := l.h.src.ByAddress(ctx, dc, ip)
+	owners, err := l.h.src.ByAddress(ctx, dc, ip)
 	if err != nil {
 		return nil, err
 	}
-	names := ptrTargets(holders, dc, l.zone, ip)
+	names := ptrTargets(owners, dc, l.zone, ip)
 	if len(names) == 0 && len(l.h.cfg.Recursion.Servers) > 0 {
 		return nil, errNotAuthoritative
 	}
@@ -246,7 +246,7 @@ func (l *lookup) partialReverseRecords() []record {
 
 // ptrTargets returns the DNS names of the nodes in h or, if there are none, of its
 // services. It omits services whose names are not valid host names.
-func ptrTargets(h Holders, dc, zone string, ip netip.Addr) (names []string) {
+func ptrTargets(h AddressOwners, dc, zone string, ip netip.Addr) (names []string) {
 	for _, n := range h.Nodes {
 		fqdn, ok := hostFQDN(n.Node, "node", dc, zone)
 		if !ok { // for example, the name has a space, a 70-letter label or consecutive dots

@@ -22,7 +22,7 @@ type QueryAnswer struct {
 // for a service. The query selects the instances and may also determine their order and
 // the TTL.
 func (l *lookup) preparedQueryRecords(ctx context.Context, dc, name string) ([]record, error) {
-	client := catalog.Asker{Node: l.h.cfg.NodeName, Addr: l.client, Limit: l.sampleSize()}
+	client := catalog.QuerySource{Node: l.h.cfg.NodeName, Addr: l.client, Limit: l.sampleSize()}
 	result, err := l.h.src.Query(ctx, l.rng, dc, name, client)
 	if err != nil {
 		return nil, err

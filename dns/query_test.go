@@ -38,7 +38,7 @@ func (m *memorySource) addQuery(t *testing.T, c script.Command) {
 }
 
 // Query scans one datacenter after another for the instances that the query selects.
-func (m *memorySource) Query(_ context.Context, _ *rand.Rand, dc, name string, _ catalog.Asker) (*QueryAnswer, error) {
+func (m *memorySource) Query(_ context.Context, _ *rand.Rand, dc, name string, _ catalog.QuerySource) (*QueryAnswer, error) {
 	if _, err := m.datacenter(dc); err != nil {
 		return nil, err
 	}

@@ -104,7 +104,7 @@ func (l *lookup) forward(giveUp <-chan struct{}, q *dns.Msg, transport Transport
 		case a := <-finished:
 			if a.answer != nil {
 				for _, earlier := range asked[:slices.Index(asked, a)] {
-					earlier.overtaken()
+					earlier.superseded()
 				}
 				return a.answer
 			}
@@ -203,8 +203,8 @@ func (r *recursor) victim() *attempt {
 	})
 }
 
-// overtaken records that a later recursor has answered the attempt's query.
-func (a *attempt) overtaken() {
+// superseded records that a later recursor has answered the attempt's query.
+func (a *attempt) superseded() {
 	r := a.recursor
 	r.mu.Lock()
 	defer r.mu.Unlock()

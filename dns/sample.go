@@ -66,8 +66,8 @@ func (l *lookup) sampleSize() int {
 	n := l.limits.instances
 	if l.qtype == dns.TypeSRV {
 		n = min(n, l.limits.size/minSRVSize)
-	} else if most := l.h.cfg.Instances.MostAddresses; most > 0 {
-		n = min(n, most)
+	} else if limit := l.h.cfg.Instances.maxAddresses(); limit > 0 {
+		n = min(n, limit)
 	}
 	return max(n+n/8+2, minSample)
 }

@@ -29,7 +29,7 @@ func (s *countingSource) Service(ctx context.Context, dc, name string) ([]catalo
 	return all, err
 }
 
-func (s *countingSource) Query(ctx context.Context, rng *rand.Rand, dc, name string, client catalog.Asker) (*QueryAnswer, error) {
+func (s *countingSource) Query(ctx context.Context, rng *rand.Rand, dc, name string, client catalog.QuerySource) (*QueryAnswer, error) {
 	a, err := s.Snapshot.Query(ctx, rng, dc, name, client)
 	s.returned += len(a.Execution.Instances)
 	return a, err

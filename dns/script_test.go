@@ -102,7 +102,7 @@ func (s *scriptRunner) configure(c script.Command, k, v string) {
 	case "meta":
 		s.cfg.Instances.NodeMetaTXT = v == "true"
 	case "addresses":
-		s.cfg.Instances.MostAddresses = c.Int(k, 0)
+		s.cfg.Instances.MaxAddresses = c.Int(k, 0)
 	case "translate":
 		s.cfg.Instances.TranslateWAN = v == "true"
 	case "limit":
@@ -394,12 +394,12 @@ func (m *memorySource) Service(_ context.Context, dc, name string) ([]catalog.In
 	return found, nil
 }
 
-func (m *memorySource) ByAddress(_ context.Context, dc string, ip netip.Addr) (Holders, error) {
+func (m *memorySource) ByAddress(_ context.Context, dc string, ip netip.Addr) (AddressOwners, error) {
 	d, err := m.datacenter(dc)
 	if err != nil {
-		return Holders{}, err
+		return AddressOwners{}, err
 	}
-	var found Holders
+	var found AddressOwners
 	for _, n := range d.nodes {
 		if n.Address == ip.String() {
 			found.Nodes = append(found.Nodes, n)

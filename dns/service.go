@@ -61,7 +61,7 @@ func (l *lookup) instanceRecords(ctx context.Context, dc string, healthy picker,
 // can have only one CNAME and no other records alongside it (RFC 1034, section 3.6.2).
 func (l *lookup) addressRecords(ctx context.Context, healthy picker, ttl uint32) ([]record, error) {
 	maxRecords := l.recordsNeeded()
-	if limit := l.h.cfg.Instances.MostAddresses; limit > 0 {
+	if limit := l.h.cfg.Instances.maxAddresses(); limit > 0 {
 		maxRecords = min(maxRecords, limit)
 	}
 	found := make([]record, 0, min(minSample, maxRecords))

@@ -20,7 +20,7 @@ type Snapshot struct {
 	Datacenter string
 	// Elsewhere provides access to other datacenters for prepared query failover. If it
 	// is nil, queries do not fail over.
-	Elsewhere func(context.Context) catalog.Elsewhere
+	Elsewhere func(context.Context) catalog.RemoteDatacenters
 }
 
 // SnapshotSource returns a [Snapshot] whose queries do not fail over.
@@ -55,12 +55,12 @@ func (s *Snapshot) Sample(_ context.Context, rng *rand.Rand, dc, name string, f 
 }
 
 // ByAddress returns the nodes and services with that address.
-func (s *Snapshot) ByAddress(_ context.Context, dc string, ip netip.Addr) (Holders, error) {
+func (s *Snapshot) ByAddress(_ context.Context, dc string, ip netip.Addr) (AddressOwners, error) {
 	if err := s.checkDatacenter(dc); err != nil {
-		return Holders{}, err
+		return AddressOwners{}, err
 	}
 	state := s.State()
-	h := Holders{state.NodesByLANAddress(ip), state.ServicesByAddress(ip)}
+	h := AddressOwners{state.NodesByLANAddress(ip), state.ServicesByAddress(ip)}
 	// Try WAN addresses last. Nodes behind a gateway share the gateway's address as
 	// their WAN address, and a lookup of that address should return the gateway.
 	if len(h.Nodes)+len(h.Services) == 0 {
@@ -70,7 +70,7 @@ func (s *Snapshot) ByAddress(_ context.Context, dc string, ip netip.Addr) (Holde
 }
 
 // Query executes the prepared query with that name, or a template that matches it.
-func (s *Snapshot) Query(ctx context.Context, rng *rand.Rand, dc, name string, client catalog.Asker) (*QueryAnswer, error) {
+func (s *Snapshot) Query(ctx context.Context, rng *rand.Rand, dc, name string, client catalog.QuerySource) (*QueryAnswer, error) {
 	if err := s.checkDatacenter(dc); err != nil {
 		return nil, err
 	}
@@ -82,11 +82,11 @@ func (s *Snapshot) Query(ctx context.Context, rng *rand.Rand, dc, name string, c
 	case err != nil:
 		return nil, err
 	}
-	var elsewhere catalog.Elsewhere
+	var remote catalog.RemoteDatacenters
 	if s.Elsewhere != nil {
-		elsewhere = s.Elsewhere(ctx)
+		remote = s.Elsewhere(ctx)
 	}
-	return &QueryAnswer{q.Service.Service, q.DNS, state.Execute(q, client, elsewhere, rng)}, nil
+	return &QueryAnswer{q.Service.Service, q.DNS, state.Execute(q, client, remote, rng)}, nil
 }
 
 // Datacenters returns only the source's own datacenter.

@@ -93,8 +93,8 @@ func TestSnapshotQueryFailsOver(t *testing.T) {
 		t.Errorf("without other datacenters: %s, want NXDOMAIN", dns.RcodeToString[r.Rcode])
 	}
 	reachable := true
-	src.Elsewhere = func(context.Context) catalog.Elsewhere {
-		return catalog.Elsewhere{Nearest: []string{"dc2", "dc3"}, Ask: func(dc string, _ *catalog.Query) ([]catalog.Instance, error) {
+	src.Elsewhere = func(context.Context) catalog.RemoteDatacenters {
+		return catalog.RemoteDatacenters{Nearest: []string{"dc2", "dc3"}, Ask: func(dc string, _ *catalog.Query) ([]catalog.Instance, error) {
 			if dc == "dc3" || !reachable {
 				return nil, errors.New("connection refused")
 			}

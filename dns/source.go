@@ -23,16 +23,16 @@ type Source interface {
 	// Service returns all instances of the service, healthy or not.
 	Service(ctx context.Context, dc, name string) ([]catalog.Instance, error)
 	// ByAddress returns the nodes and services with that address.
-	ByAddress(ctx context.Context, dc string, ip netip.Addr) (Holders, error)
+	ByAddress(ctx context.Context, dc string, ip netip.Addr) (AddressOwners, error)
 	// Query executes the prepared query with that name for a client. It returns
 	// nil if there is no such query.
-	Query(ctx context.Context, rng *rand.Rand, dc, name string, client catalog.Asker) (*QueryAnswer, error)
+	Query(ctx context.Context, rng *rand.Rand, dc, name string, client catalog.QuerySource) (*QueryAnswer, error)
 	// Datacenters returns the names of all known datacenters.
 	Datacenters(ctx context.Context) ([]string, error)
 }
 
-// Holders lists the nodes and services that have a given address.
-type Holders struct {
+// AddressOwners lists the nodes and services that have a given address.
+type AddressOwners struct {
 	Nodes    []*catalog.Node
 	Services []string // services with an instance registered at the address; node addresses do not count
 }

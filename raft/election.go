@@ -57,7 +57,7 @@ func (r *Raft) mayCampaign() bool {
 	if r.members.quorum.contains(r.cfg.ID) {
 		return true
 	}
-	for _, p := range slices.Backward(r.members.history) {
+	for _, p := range slices.Backward(r.members.configs) {
 		if p.config.IsVoter(r.cfg.ID) {
 			return true
 		}

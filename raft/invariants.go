@@ -62,7 +62,7 @@ func (r *Raft) checkLog() error {
 			configs++
 		}
 	}
-	for _, p := range r.members.history {
+	for _, p := range r.members.configs {
 		if p.index > r.snapshot.Index {
 			configs--
 		}

@@ -10,8 +10,8 @@ import (
 // could restore: "a server always uses the latest configuration in its log, regardless
 // of whether the entry is committed" (raft 6).
 type membership struct {
-	history     []indexedConfig // in log order; the last is current
-	provisional Configuration   // used while history is empty; see Bootstrap
+	configs     []indexedConfig // in log order; the last is current
+	provisional Configuration   // used while configs is empty; see Bootstrap
 	quorum      quorum          // derived from the current configuration
 }
 
@@ -45,23 +45,23 @@ func newMembership(s SnapshotMeta, entries []Entry) (membership, error) {
 
 // current returns the configuration in effect, which is zero on an empty server.
 func (m *membership) current() Configuration {
-	if len(m.history) == 0 {
+	if len(m.configs) == 0 {
 		return m.provisional
 	}
-	return m.history[len(m.history)-1].config
+	return m.configs[len(m.configs)-1].config
 }
 
 // index returns the log index of the current configuration, or 0 if there is none.
 func (m *membership) index() Index {
-	if len(m.history) == 0 {
+	if len(m.configs) == 0 {
 		return 0
 	}
-	return m.history[len(m.history)-1].index
+	return m.configs[len(m.configs)-1].index
 }
 
 // at returns the configuration that was in effect at index i.
 func (m *membership) at(i Index) Configuration {
-	for _, p := range slices.Backward(m.history) {
+	for _, p := range slices.Backward(m.configs) {
 		if p.index <= i {
 			return p.config
 		}
@@ -103,14 +103,14 @@ func (m *membership) endBootstrap() {
 
 // add makes c the current configuration as of index.
 func (m *membership) add(index Index, c Configuration) {
-	m.history = append(m.history, indexedConfig{index: index, config: c})
+	m.configs = append(m.configs, indexedConfig{index: index, config: c})
 	m.provisional = Configuration{}
 	m.quorum = c.quorum()
 }
 
 // truncate removes the configurations at or after index from.
 func (m *membership) truncate(from Index) {
-	m.history = slices.DeleteFunc(m.history, func(p indexedConfig) bool { return p.index >= from })
+	m.configs = slices.DeleteFunc(m.configs, func(p indexedConfig) bool { return p.index >= from })
 	m.quorum = m.current().quorum()
 }
 
@@ -118,10 +118,10 @@ func (m *membership) truncate(from Index) {
 // covers the log up to index.
 func (m *membership) compact(index Index) {
 	n := 0
-	for n+1 < len(m.history) && m.history[n+1].index <= index {
+	for n+1 < len(m.configs) && m.configs[n+1].index <= index {
 		n++
 	}
-	m.history = slices.Delete(m.history, 0, n)
+	m.configs = slices.Delete(m.configs, 0, n)
 }
 
 // Config returns the current configuration, which is the latest one in the log whether

@@ -33,7 +33,7 @@ type (
 var animalSchema = filter.Schema[animal]{
 	"Name":  filter.Text(func(a animal) string { return a.Name }),
 	"Legs":  filter.Number(func(a animal) int { return a.Legs }),
-	"Tame":  filter.Truth(func(a animal) bool { return a.Tame }),
+	"Tame":  filter.Bool(func(a animal) bool { return a.Tame }),
 	"Foods": filter.Texts(func(a animal) []string { return a.Foods }),
 	"Meta":  filter.Map(func(a animal) map[string]string { return a.Meta }, filter.Text(filter.Itself)),
 	"Homes": filter.Map(func(a animal) map[string]home { return a.Homes }, filter.Struct(func(h home) home { return h },

@@ -42,7 +42,7 @@ func fieldOfType(t reflect.Type, get func(reflect.Value) reflect.Value) Field[re
 	case reflect.Uint8, reflect.Uint16:
 		return Number(func(v reflect.Value) int { return int(get(v).Uint()) })
 	case reflect.Bool:
-		return Truth(func(v reflect.Value) bool { return get(v).Bool() })
+		return Bool(func(v reflect.Value) bool { return get(v).Bool() })
 	case reflect.Struct:
 		return Struct(get, structSchema(t))
 	case reflect.Slice:

@@ -99,8 +99,8 @@ func Number[T any](get func(T) int) Field[T] {
 	})
 }
 
-// Truth returns a boolean field.
-func Truth[T any](get func(T) bool) Field[T] {
+// Bool returns a boolean field.
+func Bool[T any](get func(T) bool) Field[T] {
 	return leaf(get, func(m *match) (func(bool) bool, error) {
 		want, err := strconv.ParseBool(m.value)
 		if m.op == opEqual && err != nil {

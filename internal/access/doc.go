@@ -19,7 +19,7 @@
 //   - guard.go: resolving a secret to a caller
 //   - memo.go: reusing resolved tokens until the ACL state changes
 //   - remote.go: resolving tokens through another agent
-//   - duties.go: creating the initial token and deleting expired tokens
+//   - leadertasks.go: creating the initial token and deleting expired tokens
 //   - replication.go: replicating from the primary datacenter
 //
 // Package login verifies the JWTs of programs that log in.

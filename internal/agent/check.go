@@ -73,7 +73,7 @@ func Check(cfg *config.Config, log *slog.Logger) (err error) {
 		}
 	}
 	if err = a.prepare(); err == nil && cfg.Server.Enabled && cfg.Ports.SerfWAN > 0 {
-		_, err = a.gossipGuard.NewTwin(a.encryptionConfig(federation.Label), log)
+		_, err = a.gossipGuard.NewSibling(a.encryptionConfig(federation.Label), log)
 	}
 	return err
 }

@@ -30,7 +30,7 @@ func (a *Agent) dnsConfig(settings config.DNS) dns.Config {
 		Refresh: seconds(settings.SOA.Refresh), Retry: seconds(settings.SOA.Retry),
 		Expire: seconds(settings.SOA.Expire), MinTTL: seconds(settings.SOA.MinTTL),
 	}
-	c.Instances = dns.Instances{OnlyPassing: settings.OnlyPassing, NodeMetaTXT: settings.NodeMetaTXT, MostAddresses: settings.MaxAddresses,
+	c.Instances = dns.Instances{OnlyPassing: settings.OnlyPassing, NodeMetaTXT: settings.NodeMetaTXT, MaxAddresses: settings.MaxAddresses,
 		TranslateWAN: a.cfg.Addresses.TranslateWAN}
 	c.UDP = dns.UDPLimits{AnswerLimit: settings.UDPLimit, Truncate: settings.Truncate, OfferTCP: settings.OfferTCP}
 	if settings.UDPLimit == 0 {
@@ -92,14 +92,14 @@ func (a *Agent) buildLookups(ctx context.Context) {
 		opts.Next, opts.HasState = s.lookupStore, true
 	} else {
 		opts.Next = lookup.Client{Datacenter: dc, Servers: a.client.servers}
-		opts.ServersLostAt, opts.StillThere = a.client.servers.LostAt, a.stillThere
+		opts.ServersLostAt, opts.FilterLive = a.client.servers.LostAt, a.filterLiveInstances
 	}
 	a.lookups = lookup.NewCache(ctx, a.lookupConfig(), opts)
 }
 
-// stillThere implements lookup.CacheOptions.StillThere. The agent knows the state of its
+// filterLiveInstances implements lookup.CacheOptions.FilterLive. The agent knows the state of its
 // own services, and gossip tells it which nodes have failed or left.
-func (a *Agent) stillThere(instances []catalog.Instance) []catalog.Instance {
+func (a *Agent) filterLiveInstances(instances []catalog.Instance) []catalog.Instance {
 	instances = slices.DeleteFunc(instances, func(i catalog.Instance) bool {
 		return strings.EqualFold(i.Node.Node, a.cfg.Node.Name) && !a.services.IsUp(i.Service)
 	})
@@ -161,7 +161,7 @@ func (p *dnsPermissions) fingerprint(ctx context.Context, token access.Credentia
 }
 
 // failoverTargets implements api.Config.Elsewhere.
-func (a *serverAgent) failoverTargets(ctx context.Context) catalog.Elsewhere {
+func (a *serverAgent) failoverTargets(ctx context.Context) catalog.RemoteDatacenters {
 	return a.lookupStore.FailoverTargets(ctx, access.FromContext(ctx))
 }
 

@@ -29,7 +29,7 @@ func TestDNSConfig(t *testing.T) {
 	if diff := cmp.Diff(dns.UDPLimits{AnswerLimit: 5, Truncate: true, OfferTCP: true}, got.UDP); diff != "" {
 		t.Error(diff)
 	}
-	if diff := cmp.Diff(dns.Instances{OnlyPassing: true, MostAddresses: 2, NodeMetaTXT: true}, got.Instances); diff != "" {
+	if diff := cmp.Diff(dns.Instances{OnlyPassing: true, MaxAddresses: 2, NodeMetaTXT: true}, got.Instances); diff != "" {
 		t.Error(diff)
 	}
 	a.cfg.DNS.UDPLimit = 0

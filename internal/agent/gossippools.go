@@ -103,11 +103,11 @@ func cidrFilter(settingName string, networks []netip.Prefix) func(joining, membe
 // encryptionConfig returns the encryption settings for the pool with the given label.
 func (a *Agent) encryptionConfig(label string) gossip.Encryption {
 	e := gossip.Encryption{
-		Label: label, Key: a.cfg.Encrypt.Key, Dir: a.data, File: datadir.KeyringLAN, HistoryFile: datadir.RemovedKeysLAN, Rand: a.opts.Rand,
+		Label: label, Key: a.cfg.Encrypt.Key, Dir: a.data, File: datadir.KeyringLAN, RemovalsFile: datadir.RemovedKeysLAN, Rand: a.opts.Rand,
 		SendPlaintext: !a.cfg.Encrypt.VerifyOutgoing, AcceptPlaintext: !a.cfg.Encrypt.VerifyIncoming,
 	}
 	if label == federation.Label {
-		e.File, e.HistoryFile = datadir.KeyringWAN, datadir.RemovedKeysWAN
+		e.File, e.RemovalsFile = datadir.KeyringWAN, datadir.RemovedKeysWAN
 	}
 	if a.cfg.Encrypt.NoKeyringFile {
 		e.File = datadir.File{}

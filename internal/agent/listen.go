@@ -49,7 +49,7 @@ func (ls *listeners) open(a *Agent) (err error) {
 		return listenError("gossip", addr, "-serf-lan-port", err)
 	}
 	if a.cfg.Server.Enabled && a.cfg.Ports.SerfWAN > 0 {
-		guard, err := a.gossipGuard.NewTwin(a.encryptionConfig(federation.Label), a.log)
+		guard, err := a.gossipGuard.NewSibling(a.encryptionConfig(federation.Label), a.log)
 		if err != nil {
 			return err
 		}

@@ -18,16 +18,16 @@ import (
 // A Guard is one check. The texts are Markdown.
 type Guard struct {
 	Name     string
-	Says     []string // each of the guard's messages contains one of these phrases
+	Phrases  []string // each of the guard's messages contains one of these phrases
 	Prevents string
 	Stops    string
-	WayOut   string
+	Remedy   string
 }
 
 // Of returns the guard that a message comes from.
 func Of(message string) (_ Guard, found bool) {
 	for _, g := range All {
-		if slices.ContainsFunc(g.Says, func(phrase string) bool { return strings.Contains(message, phrase) }) {
+		if slices.ContainsFunc(g.Phrases, func(phrase string) bool { return strings.Contains(message, phrase) }) {
 			return g, true
 		}
 	}

@@ -28,7 +28,7 @@ func TestEveryPhraseIsInTheSource(t *testing.T) {
 		}
 	}
 	for _, g := range All {
-		for _, phrase := range g.Says {
+		for _, phrase := range g.Phrases {
 			if found, _ := Of("error: " + phrase + "..."); !strings.Contains(source.String(), phrase) || found.Name != g.Name {
 				t.Errorf("%s: %q is in no message, or is taken for the guard %q", g.Name, phrase, found.Name)
 			}
@@ -58,10 +58,10 @@ func TestManualIsCurrent(t *testing.T) {
 	page := []byte(manualIntro)
 	for _, g := range All {
 		var phrases []string
-		for _, phrase := range g.Says {
+		for _, phrase := range g.Phrases {
 			phrases = append(phrases, "`"+strings.Trim(phrase, " :")+"`")
 		}
-		page = fmt.Appendf(page, "| %s | %s | %s | %s | %s |\n", g.Name, strings.Join(phrases, ", "), g.Prevents, g.Stops, g.WayOut)
+		page = fmt.Appendf(page, "| %s | %s | %s | %s | %s |\n", g.Name, strings.Join(phrases, ", "), g.Prevents, g.Stops, g.Remedy)
 	}
 	if script.Rewriting() {
 		if err := os.WriteFile(file, page, 0o644); err != nil {

@@ -156,7 +156,7 @@ func TestTheLogOverrulesHints(t *testing.T) {
 	}
 }
 
-func TestWhoRefusesAndWhoIsKeptOut(t *testing.T) {
+func TestWhichServerRefusesAndWhichIsNotAdmitted(t *testing.T) {
 	for _, c := range []struct {
 		voters, newcomer  string
 		refuses, admitted bool

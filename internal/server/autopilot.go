@@ -49,7 +49,7 @@ const deadServerTimeout = 10 * time.Minute
 // learner is promoted to voter, and a failed server is removed once that is safe. Each
 // call makes at most one change, because Raft changes one server at a time.
 func (s *Server) reconcileVoters(now time.Duration) {
-	d := &s.duties
+	d := &s.tasks
 	switch {
 	case d.nextHealthCheck <= now:
 		d.nextHealthCheck = now + healthCheckInterval
@@ -141,7 +141,7 @@ func (s *Server) removalReason(now time.Duration, h Health, sh ServerHealth) str
 	case known && m.State.Live() && !agenttags.ParseAgent(m).Server:
 		return "is no longer a server"
 	}
-	cfg, record := s.machine.View.AutopilotConfig(), s.duties.healthRecords[sh.ID]
+	cfg, record := s.machine.View.AutopilotConfig(), s.tasks.healthRecords[sh.ID]
 	replaced := sh.Voter && s.hasSurplusVoters(h) || h.isReplaced(sh)
 	removable := record.deadSince > 0 && (replaced || now-record.deadSince >= deadServerTimeout)
 	if cfg.CleanupDeadServers && removable && (!sh.Voter || uint64(h.numHealthyVoters()) >= cfg.MinQuorum) {
@@ -171,7 +171,7 @@ func (s *Server) hasSurplusVoters(h Health) bool {
 		return false
 	}
 	for _, sh := range h.Servers {
-		if sh.Voter && s.duties.healthRecords[sh.ID].deadSince == 0 {
+		if sh.Voter && s.tasks.healthRecords[sh.ID].deadSince == 0 {
 			live++
 		}
 	}
@@ -201,10 +201,10 @@ func (s *Server) nextConfigFromGossip(now time.Duration) (raft.Configuration, st
 		case updateAddress(&c, id, a.Addr):
 			addressUpdated.Hit()
 			return c, m.Name + " has moved to " + a.Addr.String()
-		case c.Contains(id) || !a.Addr.IsValid() || now < s.duties.readdAfter[id]:
+		case c.Contains(id) || !a.Addr.IsValid() || now < s.tasks.readdAfter[id]:
 		case foreign:
 			s.warnRejected(now, m, "cannot be added because it belongs to another cluster (%x, not %x); to move it to this cluster, stop it and wipe its data directory", uint64(a.Cluster), uint64(s.raft.Cluster()))
-		case s.isStranger(m):
+		case s.isForeign(m):
 			s.warnRejected(now, m, "cannot be added because it comes from a recovery (epoch %v) that this cluster did not take part in", a.Epoch)
 		case securityMismatch(s.security.Record, m) != "":
 			s.warnRejected(now, m, "cannot be added because %s", securityMismatch(s.security.Record, m))
@@ -236,8 +236,8 @@ func updateAddress(c *raft.Configuration, id raft.NodeID, addr netip.AddrPort) b
 // warnRejected logs why a server is rejected. It does not repeat the previous warning
 // for that server.
 func (s *Server) warnRejected(now time.Duration, m swim.Member, format string, args ...any) {
-	if reason := fmt.Sprintf(format, args...); s.duties.rejected[m.ID] != reason {
-		s.duties.rejected[m.ID] = reason
+	if reason := fmt.Sprintf(format, args...); s.tasks.rejected[m.ID] != reason {
+		s.tasks.rejected[m.ID] = reason
 		s.warn(now, "cluster: %s at %v %s", m.Name, m.Addr, reason)
 	}
 }

@@ -64,7 +64,7 @@ func (s *Server) runBootstrap(now time.Duration) {
 		s.Pool.SetTags(now, s.tags())
 	}
 	if b.membersChanged && !s.inCluster() {
-		b.blockedBy, b.membersChanged = cmp.Or(s.keptOutReason(), s.failedClusterReason()), b.enabled
+		b.blockedBy, b.membersChanged = cmp.Or(s.notAdmittedReason(), s.failedClusterReason()), b.enabled
 	}
 	if !b.enabled || !b.membersChanged || s.raft.LastIndex() > 0 {
 		return

@@ -47,10 +47,10 @@ type CheckRequest struct {
 // Asked, when it starts a round of comparing states and when it has its own hash.
 type CheckReply struct {
 	CheckHeader
-	Asked  raft.Position // the end of the request's range
-	Log    LogRange
-	LogSum uint64
-	State  StateHash
+	Requested raft.Position // the end of the request's range
+	Log       LogRange
+	LogSum    uint64
+	State     StateHash
 
 	// The voters that are known to have the leader's log, and the leader's hash in this
 	// round. They are listed only for a follower that differs.
@@ -93,7 +93,7 @@ func readCheckRequest(r *wire.Reader) *CheckRequest {
 
 func (m *CheckReply) append(dst []byte) []byte {
 	dst = appendCheck(dst, m.CheckHeader, m.Log, m.State)
-	dst = wire.AppendUvarints(dst, uint64(m.Asked.Index), uint64(m.Asked.Term), m.LogSum)
+	dst = wire.AppendUvarints(dst, uint64(m.Requested.Index), uint64(m.Requested.Term), m.LogSum)
 	for _, ids := range [][]raft.NodeID{m.SameLog, m.SameState} {
 		dst = wire.AppendUvarint(dst, uint64(len(ids)))
 		for _, id := range ids {
@@ -106,7 +106,7 @@ func (m *CheckReply) append(dst []byte) []byte {
 func readCheckReply(r *wire.Reader) *CheckReply {
 	m := new(CheckReply)
 	m.CheckHeader, m.Log, m.State = readCheck(r)
-	m.Asked, m.LogSum = readPosition(r), r.Uvarint()
+	m.Requested, m.LogSum = readPosition(r), r.Uvarint()
 	for _, ids := range []*[]raft.NodeID{&m.SameLog, &m.SameState} {
 		for range r.CountUpTo(1, maxCheckVoters, "voters") {
 			*ids = append(*ids, raft.NodeID(r.String(maxHealthStringLen)))

@@ -69,10 +69,10 @@ func (l logTail) sum(r LogRange) (sum uint64) {
 
 // answer returns the part of a follower's range that this log can compare, which may be
 // empty, and its checksum.
-func (l logTail) answer(asked LogRange) (LogRange, uint64) {
-	to := l.seek(asked.To)
+func (l logTail) answer(requested LogRange) (LogRange, uint64) {
+	to := l.seek(requested.To)
 	r := LogRange{From: to.Index + 1, To: to}
-	for n, size := 0, 0; r.From > max(asked.From, l.base.Index+1) && n < maxSumEntries && size < maxSumBytes; n++ {
+	for n, size := 0, 0; r.From > max(requested.From, l.base.Index+1) && n < maxSumEntries && size < maxSumBytes; n++ {
 		r.From--
 		size += len(l.entry(r.From).Data)
 	}
@@ -90,10 +90,10 @@ const (
 	numVerdicts
 )
 
-// judge compares this log with a leader's answer. Every correct leader has this log's
+// compare compares this log with a leader's answer. Every correct leader has this log's
 // entries up to the index required. If the result is undecided, the follower must ask
 // about the returned position next. Otherwise that is where the comparison ended.
-func (l logTail) judge(required raft.Index, r LogRange, sum uint64) (verdict, raft.Position) {
+func (l logTail) compare(required raft.Index, r LogRange, sum uint64) (verdict, raft.Position) {
 	own := l.seek(r.To)
 	switch {
 	case r.To.Index < required:

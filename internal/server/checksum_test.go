@@ -52,7 +52,7 @@ func TestLogComparison(t *testing.T) {
 		got, at := undecided, follower.seek(raft.Position{Index: 9, Term: 9})
 		for n := 0; got == undecided && n < 4; n++ {
 			r, sum := leader.answer(LogRange{From: follower.base.Index + 1, To: at})
-			got, at = follower.judge(c.required, r, sum)
+			got, at = follower.compare(c.required, r, sum)
 		}
 		if got != c.want || at.Index != c.at {
 			t.Errorf("%s: verdict %d at %v, want %d at index %d", c.name, got, at, c.want, c.at)

@@ -29,7 +29,7 @@ func (s *Server) cleanUp(now time.Duration) {
 		s.machine.WakeSome()
 		return
 	}
-	s.machine.Tidy()
+	s.machine.FreeDeleted()
 	s.view.Store(s.machine.View)
 }
 
@@ -48,7 +48,7 @@ type restoreProgress struct {
 // abortIdleRestore aborts a restore whose client has stopped sending. The abort goes
 // through the log, so that all replicas discard the restore at the same index.
 func (s *Server) abortIdleRestore(now time.Duration) {
-	progress, u, b := &s.duties.restore, s.machine.View.Upload, s.machine.View.Backup
+	progress, u, b := &s.tasks.restore, s.machine.View.Upload, s.machine.View.Backup
 	// A complete backup (one with a checksum) is not idle while this server is still
 	// loading it.
 	isLoading := b != nil && b.Checksum != nil && s.machine.LoadedBackup.Backup != b
@@ -82,7 +82,7 @@ const indexSampleInterval = time.Minute
 // new leader knows the age of each deletion. Of the samples older than TombstoneTTL,
 // only the newest is retained.
 func (s *Server) sampleIndex(now time.Duration) {
-	d := &s.duties
+	d := &s.tasks
 	if d.nextSample > now {
 		return
 	}
@@ -96,7 +96,7 @@ func (s *Server) sampleIndex(now time.Duration) {
 // reapTombstones removes tombstones older than TombstoneTTL. The removal goes through
 // the log, so that all replicas remove the same tombstones.
 func (s *Server) reapTombstones(now time.Duration) {
-	d := &s.duties
+	d := &s.tasks
 	if len(d.indexSamples) == 0 || d.indexSamples[0].at+s.cfg.TombstoneTTL > now {
 		return
 	}

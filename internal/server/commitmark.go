@@ -48,8 +48,8 @@ func (s *Server) publishSettled() {
 	}
 }
 
-// provesCut reports whether the stored log has lost the marked entry.
-func (m CommitMark) provesCut(stored raft.Stored) bool {
+// provesTruncation reports whether the stored log has lost the marked entry.
+func (m CommitMark) provesTruncation(stored raft.Stored) bool {
 	l := logTail{raft.Position{Index: stored.Snapshot.Index, Term: stored.Snapshot.Term}, stored.Entries}
 	last := l.base
 	if n := len(l.entries); n > 0 && l.entries[n-1].Index > last.Index {
@@ -66,13 +66,13 @@ func (m CommitMark) provesCut(stored raft.Stored) bool {
 	return l.seek(m.Position) != m.Position
 }
 
-// cutLogReason explains that this server has lost entries, while it has no leader to resend them.
-func (s *Server) cutLogReason() string {
+// truncatedLogReason explains that this server has lost entries, while it has no leader to resend them.
+func (s *Server) truncatedLogReason() string {
 	var lost string
 	switch {
 	case s.raft.Leader() != "":
 		return ""
-	case s.logWasCut:
+	case s.logTruncated:
 		lost = fmt.Sprintf("the Raft log has been cut: it ends at index %d, but raft/committed shows that it had entry %v",
 			s.raft.LastIndex(), s.cfg.CommitMark.Position)
 	case s.raft.Newcomer() && s.inCluster():
@@ -96,9 +96,9 @@ func (s *Server) cutLogReason() string {
 // leader has newer data.
 func (s *Server) resumeFromDisk(now time.Duration, stored raft.Stored) {
 	m := s.cfg.CommitMark
-	if s.logWasCut = stored.Incomplete; s.logWasCut {
+	if s.logTruncated = stored.Incomplete; s.logTruncated {
 		s.boot.enabled = false
-		s.warn(now, "start: %s", s.cutLogReason())
+		s.warn(now, "start: %s", s.truncatedLogReason())
 	}
 	if m.Cluster != stored.Hard.Cluster || m.Index == 0 || !s.raft.RestoreCommit(m.Position) {
 		return

@@ -11,7 +11,7 @@ import (
 	"praetor/raft"
 )
 
-func TestMarkProvesCut(t *testing.T) {
+func TestMarkProvesTruncation(t *testing.T) {
 	recovered := raft.Epoch(1 << 30).FirstTerm()
 	log := func(text string) raft.Stored {
 		l := parseLog(text)
@@ -39,10 +39,10 @@ func TestMarkProvesCut(t *testing.T) {
 		{"another cluster's", otherCluster, false},
 	} {
 		m := CommitMark{Cluster: 1, Position: raft.Position{Index: 3, Term: 2}, Durable: true}
-		if got := m.provesCut(c.stored); got != c.want {
-			t.Errorf("%s: provesCut() = %v, want %v", c.name, got, c.want)
+		if got := m.provesTruncation(c.stored); got != c.want {
+			t.Errorf("%s: provesTruncation() = %v, want %v", c.name, got, c.want)
 		}
-		if m.Durable = false; m.provesCut(c.stored) {
+		if m.Durable = false; m.provesTruncation(c.stored) {
 			t.Errorf("%s: a mark of release a62e9952 proves a cut", c.name)
 		}
 	}
@@ -55,12 +55,12 @@ func TestMarkNamesOnlyDurableEntries(t *testing.T) {
 	g.put(nodes[0], "color", "blue")
 	g.advance(100 * time.Millisecond)
 	c := g.stop(f)[0]
-	if uint64(c.mark.Index) >= f.View().Index || c.mark.Index == 0 || c.mark.Age >= 0 || c.mark.provesCut(c.stored) {
+	if uint64(c.mark.Index) >= f.View().Index || c.mark.Index == 0 || c.mark.Age >= 0 || c.mark.provesTruncation(c.stored) {
 		t.Errorf("mark %+v, applied %d, stored %d", c.mark, f.View().Index, len(c.stored.Entries))
 	}
 }
 
-func TestServerWithCutLogDoesNotVote(t *testing.T) {
+func TestServerWithTruncatedLogDoesNotVote(t *testing.T) {
 	g := newGroup(t, 3, withExpect(3))
 	g.put(g.leader(), "color", "red")
 	g.advance(time.Second)
@@ -95,7 +95,7 @@ func TestServerWithCutLogDoesNotVote(t *testing.T) {
 	}
 }
 
-func TestSingleServerWithCutLogWaitsForRecovery(t *testing.T) {
+func TestSingleServerWithTruncatedLogWaitsForRecovery(t *testing.T) {
 	g := newGroup(t, 1, withExpect(1))
 	g.put(g.leader(), "color", "red")
 	kept := int(g.leader().raft.LastIndex())

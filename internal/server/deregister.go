@@ -40,7 +40,7 @@ func (s *Server) removalCommand(now time.Duration, node *catalog.Node) []byte {
 		return state.DeregisterCommand(catalog.Deregistration{Node: node.Node})
 	}
 	deregistrationDeferred.Hit()
-	s.duties.deferred[node.Node] = true
+	s.tasks.deferred[node.Node] = true
 	return s.reconcileHealth(now, node, catalog.Critical, outputDeferred)
 }
 
@@ -57,7 +57,7 @@ func (s *Server) isDeferred(node *catalog.Node) bool {
 }
 
 // requeueDeferred queues the deferred nodes to be reconciled again.
-func (d *leaderDuties) requeueDeferred() {
+func (d *leaderTasks) requeueDeferred() {
 	maps.Copy(d.dirty, d.deferred)
 	clear(d.deferred)
 }
@@ -83,7 +83,7 @@ func (s *Server) rewriteCommand(kind state.CommandKind, cmd []byte) [][]byte {
 	switch d, r := c.Deregistration, c.Registration; {
 	case c.Op == catalog.OpDeregister && d.ServiceID == "" && d.CheckID == "" && hasTimedSession(keys, d.Node):
 		node, _ := s.machine.View.Catalog.Node(d.Node, nil)
-		s.duties.deferred[node.Node] = true
+		s.tasks.deferred[node.Node] = true
 		return [][]byte{state.CatalogCommand(healthCommand(node, catalog.Critical, outputDeferred))}
 	case c.Op == catalog.OpRegister:
 		node, _ := s.machine.View.Catalog.Node(r.Node.Node, nil)

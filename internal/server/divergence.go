@@ -60,10 +60,10 @@ type leaderCheck struct {
 	verdict  verdict
 	held     []arrival // its messages, while the verdict is undecided
 
-	asked    raft.Position // the end of the range in the last request; zero once it is answered
-	required raft.Index    // see logTail.judge; as of the last request
-	done     raft.Index    // the logs have been compared up to here
-	nextAt   time.Duration // when the next request is due
+	requested raft.Position // the end of the range in the last request; zero once it is answered
+	required  raft.Index    // see logTail.judge; as of the last request
+	done      raft.Index    // the logs have been compared up to here
+	nextAt    time.Duration // when the next request is due
 }
 
 // An arrival is a message and the time at which it reached this server. A message that has been
@@ -134,7 +134,7 @@ func (s *Server) meet(now time.Duration, m *raft.Message, leading bool) bool {
 		s.acceptLeader(now, incomparable, false)
 	}
 	if c.verdict == undecided && now >= c.nextAt && !empty {
-		s.requestCheck(now, cmp.Or(c.asked, s.raft.Last())) // repeating a request keeps a slow reply valid
+		s.requestCheck(now, cmp.Or(c.requested, s.raft.Last())) // repeating a request keeps a slow reply valid
 	}
 	return c.accepted()
 }
@@ -153,7 +153,7 @@ func (s *Server) cannotCompare(now time.Duration) bool {
 // been compared yet.
 func (s *Server) requestCheck(now time.Duration, last raft.Position) {
 	d, c := &s.divergence, &s.divergence.own
-	c.asked, c.nextAt = last, now+checkInterval
+	c.requested, c.nextAt = last, now+checkInterval
 	if c.verdict == undecided {
 		c.nextAt = now + s.heartbeatInterval()
 	}
@@ -189,7 +189,7 @@ func (s *Server) runChecks(now time.Duration) {
 		d.log, d.state, d.unproven, d.compared = difference{}, difference{}, false, true
 	case leader != "" && leader == c.leader && c.term == s.raft.Term():
 		c.followed = true
-		manyNew := c.accepted() && c.asked.Index == 0 && s.raft.LastIndex() >= c.done+maxSumEntries/4
+		manyNew := c.accepted() && c.requested.Index == 0 && s.raft.LastIndex() >= c.done+maxSumEntries/4
 		if c.verdict != undecided && s.raft.LastIndex() > 0 && (now >= c.nextAt || manyNew) {
 			s.requestCheck(now, s.raft.Last())
 		}
@@ -210,21 +210,21 @@ func (s *Server) receiveCheckReply(now time.Duration, from raft.NodeID, r *Check
 		}
 		return
 	}
-	if r.Asked == c.asked && c.asked.Index > 0 && c.verdict != differentLog {
-		s.judgeLog(now, r)
+	if r.Requested == c.requested && c.requested.Index > 0 && c.verdict != differentLog {
+		s.compareLogChecksum(now, r)
 	}
 	if c.verdict == differentLog {
 		s.stopIfMajority("log", d.log.index, r.SameLog)
 	} else if c.accepted() {
-		s.judgeState(now, r)
+		s.compareStateHash(now, r)
 	}
 }
 
-// judgeLog acts on the leader's checksum.
-func (s *Server) judgeLog(now time.Duration, r *CheckReply) {
+// compareLogChecksum acts on the leader's checksum.
+func (s *Server) compareLogChecksum(now time.Duration, r *CheckReply) {
 	d, c := &s.divergence, &s.divergence.own
-	v, at := s.logTail().judge(c.required, r.Log, r.LogSum)
-	c.asked = raft.Position{}
+	v, at := s.logTail().compare(c.required, r.Log, r.LogSum)
+	c.requested = raft.Position{}
 	switch {
 	case v == undecided:
 		s.requestCheck(now, at)
@@ -238,7 +238,7 @@ func (s *Server) judgeLog(now time.Duration, r *CheckReply) {
 		c.done = at.Index
 		s.acceptLeader(now, v, true)
 	default:
-		c.done = r.Asked.Index
+		c.done = r.Requested.Index
 	}
 }
 
@@ -276,11 +276,11 @@ func (s *Server) receiveCheckRequest(now time.Duration, from raft.NodeID, req *C
 			differs := func(r *CheckRequest) bool { return r.Verdict == differentLog }
 			s.stopIfMajority("log", req.DiffersAt, s.reporters(differs))
 		}
-		s.judgeOwnState()
+		s.checkOwnStateHash()
 		s.maybeStartStateCheck(now, req)
 	}
 	reply := s.checkReply(from)
-	reply.Asked = req.Log.To
+	reply.Requested = req.Log.To
 	reply.Log, reply.LogSum = s.logTail().answer(req.Log)
 	s.send(from, PeerBody{CheckReply: reply})
 }
@@ -376,7 +376,7 @@ func (s *Server) divergenceReason() string {
 		what, diff = "state", s.divergence.state
 	}
 	if diff.index == 0 {
-		return s.cutLogReason()
+		return s.truncatedLogReason()
 	}
 	return fmt.Sprintf("at or before index %d, this server's %s differs from that of %s, and no majority is known "+
 		"to agree with either, so this server serves no reads; start the other servers",

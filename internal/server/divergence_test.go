@@ -349,7 +349,7 @@ func TestOnlyVotersCanStopAVoter(t *testing.T) {
 	}
 	f.requestCheck(g.now, f.raft.Last())
 	f.ReceivePeer(g.now, "stray-1", PeerBody{CheckReply: &CheckReply{
-		CheckHeader: header, Asked: f.raft.Last(), SameLog: []raft.NodeID{l.cfg.ID, nodes[2].cfg.ID},
+		CheckHeader: header, Requested: f.raft.Last(), SameLog: []raft.NodeID{l.cfg.ID, nodes[2].cfg.ID},
 	}})
 	g.expectServing("red", nodes...)
 }

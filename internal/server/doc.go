@@ -19,7 +19,7 @@
 //	|  swim.Pool         raft.Raft <------ writes, barriers                 |
 //	|     | members          | committed entries                            |
 //	|     v                  v                                              |
-//	|  leader duties        state.Machine                                   |
+//	|  leader tasks         state.Machine                                   |
 //	|  (catalog = gossip)    |                                              |
 //	+------------+-----------|-------+-----------------+---------------+----+
 //	             |           |       |                 |               |
@@ -36,7 +36,7 @@
 //   - operator.go: admin commands, which the leader executes instead of appending them
 //     to the log
 //
-// Leader duties, starting in leader.go:
+// Leader tasks, starting in leader.go:
 //
 //   - reconcile.go, deregister.go, isolation.go: reconciling the catalog with gossip
 //   - autopilot.go, serverhealth.go, membership.go: adding, promoting and removing

@@ -128,8 +128,8 @@ func (s *Server) mayHaveRecovered(id raft.NodeID) bool {
 		!(known && m.State.Live() && agenttags.ParseAgent(m).Identity == s.identity())
 }
 
-// isStranger reports whether a member belongs to another cluster, or to a later epoch of this one.
-func (s *Server) isStranger(m swim.Member) bool {
+// isForeign reports whether a member belongs to another cluster, or to a later epoch of this one.
+func (s *Server) isForeign(m swim.Member) bool {
 	a := agenttags.ParseAgent(m)
 	return a.Cluster != 0 && (a.Cluster != s.raft.Cluster() || a.Epoch > s.raft.Term().Epoch())
 }

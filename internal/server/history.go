@@ -25,7 +25,7 @@ func (s *Server) recordsHistory() bool { return s.supports(state.HistoryLevel) }
 func (s *Server) stamp(now time.Duration, accessor string, cmds [][]byte) [][]byte {
 	v := s.machine.View
 	// The log may hold a command that tracks more keys than the View does.
-	anyKey := !s.duties.viewCurrent || raft.Index(v.Index) < s.duties.trackingChangedAt
+	anyKey := !s.tasks.viewCurrent || raft.Index(v.Index) < s.tasks.trackingChangedAt
 	if !slices.ContainsFunc(cmds, func(cmd []byte) bool { return v.NeedsStamp(cmd, anyKey) }) || !s.recordsHistory() {
 		return cmds
 	}
@@ -53,7 +53,7 @@ const ageCheckInterval = time.Second
 // sweepHistory proposes a sweep if the history has not started yet, has other limits
 // than this leader's, or has records that are too old.
 func (s *Server) sweepHistory(now time.Duration) {
-	d, v := &s.duties, s.machine.View
+	d, v := &s.tasks, s.machine.View
 	if raft.Index(v.Index) < d.trackingChangedAt || d.proposedLevel >= state.HistoryLevel && !v.History.Recording() {
 		return // wait for the outcome of what is in the log
 	}

@@ -54,7 +54,7 @@ func (i *isolation) suppressesFailures(now time.Duration) bool {
 
 // checkIsolation updates the leader's isolation state.
 func (s *Server) checkIsolation(now time.Duration) {
-	i := &s.duties.isolation
+	i := &s.tasks.isolation
 	if n := s.Pool.Stats().Traffic.PacketsIn; n != i.packetCount {
 		i.packetCount, i.lastPacketAt = n, now
 	}
@@ -69,7 +69,7 @@ func (s *Server) checkIsolation(now time.Duration) {
 			i.graceUntil = now + StartupGrace
 		}
 		i.since, i.logged = 0, false
-		s.duties.nextFullReconcile = max(now, i.graceUntil) // reconcile the nodes whose failures were suppressed
+		s.tasks.nextFullReconcile = max(now, i.graceUntil) // reconcile the nodes whose failures were suppressed
 	}
 }
 
@@ -92,7 +92,7 @@ func (s *Server) countResponsiveVoters() (responsive, notAlive int) {
 // traceIsolation logs, once per isolation, that a node was not marked as failed because
 // the leader is isolated.
 func (s *Server) traceIsolation(now time.Duration, name string) {
-	if i := &s.duties.isolation; !i.logged {
+	if i := &s.tasks.isolation; !i.logged {
 		i.logged = true
 		failureSuppressed.Hit()
 		s.trace(now, "catalog: not marking %s as failed because this server is isolated from gossip: other servers respond over Raft but not over gossip", name)
@@ -102,7 +102,7 @@ func (s *Server) traceIsolation(now time.Duration, name string) {
 // transferIfIsolated transfers leadership once this leader has been isolated for
 // isolationTimeout.
 func (s *Server) transferIfIsolated(now time.Duration) {
-	i := &s.duties.isolation
+	i := &s.tasks.isolation
 	if i.since == 0 || now < i.since+isolationTimeout || i.lastTransfer > 0 && now < i.lastTransfer+isolationTransferBackoff {
 		return
 	}

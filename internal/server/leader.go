@@ -9,12 +9,12 @@ import (
 	"praetor/raft"
 )
 
-// leaderDuties is the state for the work that a leader does besides replication:
+// leaderTasks is the state for the work that a leader does besides replication:
 // reconciling the catalog with gossip (reconcile.go), adding and removing servers
 // (autopilot.go), expiring sessions and lock-delays (timers.go), and collecting garbage
 // (cleanup.go). Every server maintains this state, so that a new leader can start
 // immediately, but only the leader acts on it.
-type leaderDuties struct {
+type leaderTasks struct {
 	addrs             map[raft.NodeID]netip.AddrPort // server port addresses, according to gossip
 	dirty             map[string]bool                // names of members and nodes to reconcile
 	reaped            map[string]string              // name -> ID of catalog nodes that gossip has reaped
@@ -47,8 +47,8 @@ type pendingChange struct {
 	command []byte
 }
 
-func newDuties() leaderDuties {
-	return leaderDuties{
+func newLeaderTasks() leaderTasks {
+	return leaderTasks{
 		addrs:  map[raft.NodeID]netip.AddrPort{},
 		dirty:  map[string]bool{},
 		reaped: map[string]string{},
@@ -63,7 +63,7 @@ func newDuties() leaderDuties {
 }
 
 // reset is called when this server becomes the leader.
-func (d *leaderDuties) reset(now time.Duration) {
+func (d *leaderTasks) reset(now time.Duration) {
 	d.nextFullReconcile, d.serversChanged, d.viewCurrent, d.proposedLevel = now, true, false, 0
 	d.trackingChangedAt = 0
 	clear(d.pending)
@@ -73,18 +73,18 @@ func (d *leaderDuties) reset(now time.Duration) {
 }
 
 // deadline returns when the next periodic leader duty is due.
-func (d *leaderDuties) deadline(leading bool) time.Duration {
+func (d *leaderTasks) deadline(leading bool) time.Duration {
 	if !leading || !d.viewCurrent {
 		return math.MaxInt64
 	}
 	return min(d.nextFullReconcile, d.nextSample, d.nextHealthCheck, d.timers.deadline())
 }
 
-// runDuties runs the duties that are due, if this server is the leader and its View is
+// runLeaderTasks runs the tasks that are due, if this server is the leader and its View is
 // current. The View is current once an entry of the leader's own term has been applied,
 // because no entry of an earlier term can follow it.
-func (s *Server) runDuties(now time.Duration) {
-	d := &s.duties
+func (s *Server) runLeaderTasks(now time.Duration) {
+	d := &s.tasks
 	s.sampleIndex(now)
 	if !s.isLeader() {
 		d.viewCurrent, d.timers = false, timers{}

@@ -87,7 +87,7 @@ func (s *Server) drainGossip() bool {
 // the address from gossip, which stays current when a server moves, and falls back to
 // the Raft configuration, which is available before any gossip arrives.
 func (s *Server) addrOf(id raft.NodeID) netip.AddrPort {
-	if a, ok := s.duties.addrs[id]; ok {
+	if a, ok := s.tasks.addrs[id]; ok {
 		return a
 	}
 	c := s.raft.Config() // rare: only until the server appears in gossip
@@ -112,9 +112,9 @@ func (s *Server) nameOf(id raft.NodeID) string {
 // in the pool too, it returns the original while that is alive.
 func (s *Server) memberOf(id raft.NodeID) (swim.Member, bool) {
 	m, known := s.Pool.MemberByID(string(id))
-	if m.Tags[agenttags.TagEpoch] != "" && s.isStranger(m) {
+	if m.Tags[agenttags.TagEpoch] != "" && s.isForeign(m) {
 		for _, original := range s.Pool.Members() {
-			if original.ID == m.ID && original.State.Live() && !s.isStranger(original) {
+			if original.ID == m.ID && original.State.Live() && !s.isForeign(original) {
 				return original, true
 			}
 		}
@@ -127,7 +127,7 @@ func (s *Server) memberChanged(e swim.Event) {
 	if e.Kind == swim.Conflict {
 		return
 	}
-	d := &s.duties
+	d := &s.tasks
 	d.dirty[e.Member.Name] = true
 	s.recordReaped(e)
 	s.membersChanged = true
@@ -150,7 +150,7 @@ func (s *Server) memberChanged(e swim.Event) {
 // from the catalog. This distinguishes it from a node that gossip has not discovered
 // yet, which must not be removed.
 func (s *Server) recordReaped(e swim.Event) {
-	d := &s.duties
+	d := &s.tasks
 	delete(d.reaped, e.Member.Name)
 	if e.Kind != swim.Reaped {
 		return

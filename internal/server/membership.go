@@ -134,7 +134,7 @@ func (s *Server) removePeer(now time.Duration, w *write, a adminCommand) {
 		}
 		s.trace(now, "cluster: removing %s at the request of %s", name, requester)
 		if m, ok := s.memberOf(p.ID); ok && m.State.Live() { // a failed server is added again as soon as it returns
-			s.duties.readdAfter[p.ID] = now + readdDelay
+			s.tasks.readdAfter[p.ID] = now + readdDelay
 		}
 		s.markProposed(w, index, term)
 	case errors.Is(err, raft.ErrConfiguration):
@@ -147,9 +147,9 @@ func (s *Server) removePeer(now time.Duration, w *write, a adminCommand) {
 // hasFailed reports whether a server in the configuration has left, or is unreachable
 // over both gossip and Raft.
 func (s *Server) hasFailed(now time.Duration, id raft.NodeID) bool {
-	s.health(now) // updates duties.healthRecords
+	s.health(now) // updates tasks.healthRecords
 	m, _ := s.memberOf(id)
-	return m.State.Gone() || s.duties.healthRecords[id].deadSince > 0
+	return m.State.Gone() || s.tasks.healthRecords[id].deadSince > 0
 }
 
 // findPeer returns the server that an admin command refers to, either by ID or by its

@@ -28,7 +28,7 @@ var peerBodies = []PeerBody{
 		Verdict: differentLog, DiffersAt: 6, WantsCompare: true,
 	}},
 	{CheckReply: &CheckReply{
-		CheckHeader: CheckHeader{1, 7, 3}, Asked: raft.Position{Index: 9, Term: 2}, LogSum: 1 << 62,
+		CheckHeader: CheckHeader{1, 7, 3}, Requested: raft.Position{Index: 9, Term: 2}, LogSum: 1 << 62,
 		SameLog: []raft.NodeID{"a", "b"}, SameState: []raft.NodeID{"c"},
 	}},
 }

@@ -170,7 +170,7 @@ func TestSuspectIsAddedAsLearner(t *testing.T) {
 		m, _ := l.memberOf(f.cfg.ID)
 		return m.State == swim.Suspect
 	})
-	delete(l.duties.readdAfter, f.cfg.ID) // skip the delay before it can be added again
+	delete(l.tasks.readdAfter, f.cfg.ID) // skip the delay before it can be added again
 	if c, description := l.nextConfigFromGossip(g.now); !containsPeer(c.Learners, f.cfg.ID) {
 		t.Errorf("next change = %q, want the suspect added as a learner", description)
 	}

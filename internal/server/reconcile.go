@@ -30,12 +30,12 @@ const StartupGrace = 30 * time.Second
 // reconciliation.
 func (s *Server) markAllDirty() {
 	for _, m := range s.Pool.Members() {
-		s.duties.dirty[m.Name] = true
+		s.tasks.dirty[m.Name] = true
 	}
 	nodes, _ := s.machine.View.Catalog.Nodes(nil)
 	for _, n := range nodes {
 		if c := s.serfHealth(n.Node); c != nil {
-			s.duties.dirty[c.Node] = true
+			s.tasks.dirty[c.Node] = true
 		}
 	}
 }
@@ -46,7 +46,7 @@ func (s *Server) markAllDirty() {
 // the same ID. The member then waits for the next full reconciliation, because retrying
 // immediately would flood the log.
 func (s *Server) reconcileMembers(now time.Duration) {
-	d := &s.duties
+	d := &s.tasks
 	if len(d.dirty) == 0 {
 		return // the common case
 	}
@@ -84,11 +84,11 @@ func (s *Server) reconcileMembers(now time.Duration) {
 func (s *Server) reconcileCommand(now time.Duration, name string) []byte {
 	m, known := s.Pool.Member(name)
 	if known {
-		delete(s.duties.unknownSince, name)
+		delete(s.tasks.unknownSince, name)
 	}
 	node, _ := s.machine.View.Catalog.Node(name, nil)
 	switch {
-	case s.duties.isolation.suppressesFailures(now) && node != nil && (!known || m.State == swim.Dead):
+	case s.tasks.isolation.suppressesFailures(now) && node != nil && (!known || m.State == swim.Dead):
 		s.traceIsolation(now, name)
 		return nil
 	case node != nil && s.isDeferred(node) && !(known && m.State.Live()):
@@ -117,21 +117,21 @@ func (s *Server) reconcileUnknown(now time.Duration, node *catalog.Node) []byte 
 	if node == nil || s.serfHealth(node.Node) == nil {
 		return nil
 	}
-	if id, ok := s.duties.reaped[node.Node]; ok && id == node.ID {
+	if id, ok := s.tasks.reaped[node.Node]; ok && id == node.ID {
 		s.trace(now, "catalog: deregistering %s because gossip has reaped it", node.Node)
 		return s.removalCommand(now, node)
 	}
 	if now < StartupGrace {
 		unknownNodeSkipped.Hit()
-		s.duties.nextFullReconcile = min(s.duties.nextFullReconcile, StartupGrace) // check again when the grace period ends
+		s.tasks.nextFullReconcile = min(s.tasks.nextFullReconcile, StartupGrace) // check again when the grace period ends
 		return nil
 	}
-	since, ok := s.duties.unknownSince[node.Node]
+	since, ok := s.tasks.unknownSince[node.Node]
 	switch {
 	case !ok:
-		s.duties.unknownSince[node.Node] = now
+		s.tasks.unknownSince[node.Node] = now
 	case now-since >= s.cfg.Gossip.ReapAfter:
-		delete(s.duties.unknownSince, node.Node)
+		delete(s.tasks.unknownSince, node.Node)
 		s.trace(now, "catalog: deregistering %s because it has been absent from gossip for %v", node.Node, now-since)
 		return s.removalCommand(now, node)
 	}
@@ -191,7 +191,7 @@ func (s *Server) reconcileAlive(now time.Duration, m swim.Member, node *catalog.
 		return nil
 	}
 	if s.checkRename(want.Node) != nil {
-		s.duties.deferred[m.Name] = true // retry until its sessions have ended
+		s.tasks.deferred[m.Name] = true // retry until its sessions have ended
 		return nil
 	}
 	s.trace(now, "catalog: registering live member %s at %v", m.Name, m.Addr.Addr())

@@ -125,8 +125,8 @@ func TestTombstonesAreReapedAcrossLeaderChanges(t *testing.T) {
 		if tombstones := n.View().KV.Tombstones(); tombstones != 0 {
 			t.Errorf("%s: %d tombstones after 8 minutes, want 0", n.cfg.Name, tombstones)
 		}
-		if len(n.duties.indexSamples) > 7 {
-			t.Errorf("%s has %d index samples for a 5-minute TTL, want at most 7", n.cfg.Name, len(n.duties.indexSamples))
+		if len(n.tasks.indexSamples) > 7 {
+			t.Errorf("%s has %d index samples for a 5-minute TTL, want at most 7", n.cfg.Name, len(n.tasks.indexSamples))
 		}
 	}
 }

@@ -136,19 +136,19 @@ func (s *Server) receiveReport(now time.Duration, from raft.NodeID, report *Repo
 	} else if report.Recovering {
 		s.send(from, s.reportMessage())
 		if report.Cluster == s.raft.Cluster() && report.Last.Compare(s.raft.Last()) < 0 {
-			s.outranked = from
+			s.blockedRecoverer = from
 		}
 	}
 }
 
-// outrankedReason advises a recovery on this server if its log is blocking one elsewhere. Only
+// blockedRecoveryReason advises a recovery on this server if its log is blocking one elsewhere. Only
 // this server knows the command, which names its data directory.
-func (s *Server) outrankedReason() string {
-	if s.outranked == "" || s.recovery != nil {
+func (s *Server) blockedRecoveryReason() string {
+	if s.blockedRecoverer == "" || s.recovery != nil {
 		return ""
 	}
 	return fmt.Sprintf("%s was asked to recover the cluster, but this server has a newer log; to recover from it, "+
-		"stop this server and %s", s.nameOf(s.outranked), s.recoverAdvice())
+		"stop this server and %s", s.nameOf(s.blockedRecoverer), s.recoverAdvice())
 }
 
 // runRecovery repeats the survey until the recovery has ended.
@@ -157,7 +157,7 @@ func (s *Server) runRecovery(now time.Duration) {
 		s.raft.StepDown(now) // a sole voter has elected itself at startup
 	}
 	if s.raft.Leader() != "" {
-		s.outranked = ""
+		s.blockedRecoverer = ""
 	}
 	r := s.recovery
 	if r != nil && r.applied && raft.Term(s.machine.View.Term).Epoch() == s.raft.Epoch() {

@@ -69,7 +69,7 @@ func (s *Server) updateSecurity(now time.Duration) {
 func (s *Server) votersSecurity() (voters []security.Member) {
 	for _, p := range s.raft.Config().Voters {
 		voter := security.Member{ID: string(p.ID)}
-		if m, ok := s.memberOf(p.ID); ok && !s.isStranger(m) {
+		if m, ok := s.memberOf(p.ID); ok && !s.isForeign(m) {
 			voter = agenttags.ParseSecurity(m)
 			voter.HasMode = voter.HasMode && agenttags.ParseAgent(m).Cluster != 0 // otherwise it is a hint
 		}
@@ -107,9 +107,9 @@ func securityMismatch(cluster security.Record, m swim.Member) string {
 		"and restart it with " + cluster.Mode.ACLAdvice()
 }
 
-// keptOutReason returns why a cluster in the gossip pool will not add this server, which is in
+// notAdmittedReason returns why a cluster in the gossip pool will not add this server, which is in
 // none, or "". The leader decides, but the operator looks at the new server's log.
-func (s *Server) keptOutReason() string {
+func (s *Server) notAdmittedReason() string {
 	cluster := security.Record{Mode: serverlist.FollowMode(0, s.Pool.Members(), s.cfg.Datacenter, agenttags.Identity{})}
 	var names []string
 	for _, m := range s.Pool.Members() {

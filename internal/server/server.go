@@ -37,32 +37,32 @@ type Effects struct {
 }
 
 // Server is the core of one server: Raft, gossip, the replicated state, and the leader
-// duties. A single goroutine drives it. For each event, the driver calls the
+// tasks. A single goroutine drives it. For each event, the driver calls the
 // corresponding method, then calls Effects and executes the result. The same applies to
 // the methods of the embedded gossip pool. Only View, Current, LastContact, Status,
 // CommitMark and Resumed may be called from any goroutine.
 type Server struct {
 	cfg Config
 	*swim.Pool
-	raft      *raft.Raft
-	machine   state.Machine
-	entryBuf  []state.Entry // reused by stateEntries
-	writes    writeTable
-	barriers  barriers
-	duties    leaderDuties
-	boot      bootstrap
-	recovery  *recovery   // nil unless Config.Recovery is in progress
-	outranked raft.NodeID // a server with an older log that has asked to recover since the last leader
+	raft             *raft.Raft
+	machine          state.Machine
+	entryBuf         []state.Entry // reused by stateEntries
+	writes           writeTable
+	barriers         barriers
+	tasks            leaderTasks
+	boot             bootstrap
+	recovery         *recovery   // nil unless Config.Recovery is in progress
+	blockedRecoverer raft.NodeID // a server with an older log that has asked to recover since the last leader
 
-	snapshots   snapshotSchedule
-	loading     loadState
-	backupLoad  *LoadTask // the most recent task that loads a backup
-	coordinates coordinateBuffer
-	freshness   freshness
-	divergence  divergence
-	logWasCut   bool           // the log lacks the entry of Config.CommitMark, and has not caught up
-	shutdown    *shutdownState // nil unless PrepareShutdown was called
-	leaving     *leaveState    // nil unless LeaveCluster was called
+	snapshots    snapshotSchedule
+	loading      loadState
+	backupLoad   *LoadTask // the most recent task that loads a backup
+	coordinates  coordinateBuffer
+	freshness    freshness
+	divergence   divergence
+	logTruncated bool           // the log lacks the entry of Config.CommitMark, and has not caught up
+	shutdown     *shutdownState // nil unless PrepareShutdown was called
+	leaving      *leaveState    // nil unless LeaveCluster was called
 
 	out            Effects
 	lastPeers      []PeerMessage // returned by the last call to Effects; retained for reuse
@@ -84,7 +84,7 @@ type Server struct {
 	stopwatches Stopwatches
 }
 
-// leadership is the part of Raft's state that writes and duties depend on.
+// leadership is the part of Raft's state that writes and tasks depend on.
 type leadership struct {
 	role   raft.Role
 	leader raft.NodeID
@@ -116,7 +116,7 @@ func New(now time.Duration, cfg Config, stored raft.Stored, snapshot *state.View
 		backupLoad:  new(LoadTask),
 		writes:      newWrites(forwardID(cfg.Rand.Uint64() >> 1)),
 		barriers:    barriers{rounds: map[raft.ReadID]*readRound{}},
-		duties:      newDuties(),
+		tasks:       newLeaderTasks(),
 		divergence:  divergence{reports: map[raft.NodeID]*CheckRequest{}},
 		coordinates: coordinateBuffer{pending: map[string]coordinate.Coordinate{}},
 	}
@@ -140,7 +140,7 @@ func New(now time.Duration, cfg Config, stored raft.Stored, snapshot *state.View
 
 func (s *Server) startRaft(now time.Duration, stored raft.Stored) (err error) {
 	s.view.Store(s.machine.View)
-	stored.Incomplete = s.cfg.CommitMark.provesCut(stored)
+	stored.Incomplete = s.cfg.CommitMark.provesTruncation(stored)
 	s.raft, err = raft.New(now, s.raftConfig(), stored)
 	if err != nil {
 		return fmt.Errorf("server: raft: %w", err)
@@ -177,7 +177,7 @@ func (s *Server) Deadline() time.Duration {
 	if s.hasBacklog() {
 		return 0
 	}
-	d := min(s.raft.Deadline(), s.Pool.Deadline(), s.duties.deadline(s.isLeader()))
+	d := min(s.raft.Deadline(), s.Pool.Deadline(), s.tasks.deadline(s.isLeader()))
 	d = min(d, s.writes.nextExpiry(), s.barriers.nextExpiry())
 	if at, ok := s.barriers.nextRound(); ok && s.mayStartReads() {
 		d = min(d, at)
@@ -266,7 +266,7 @@ func (s *Server) runUntilIdle(now time.Duration) {
 		s.advanceLeave(now)
 		s.startRounds(now)
 		s.runBootstrap(now)
-		s.runDuties(now)
+		s.runLeaderTasks(now)
 		progress := s.drainGossip()
 		progress = s.drainRaft(now) || progress
 		if !progress {
@@ -340,8 +340,8 @@ func (s *Server) apply(now time.Duration, entries []raft.Entry) {
 		s.snapshots.bytes += len(entries[i].Data)
 		s.resolveWrite(now, entries[i], result)
 	}
-	if s.duties.viewCurrent {
-		s.duties.timers.start(now, s.machine.StartedTimers)
+	if s.tasks.viewCurrent {
+		s.tasks.timers.start(now, s.machine.StartedTimers)
 	}
 	s.machine.StartedTimers = nil
 	for _, old := range s.machine.ReplacedKV {
@@ -359,7 +359,7 @@ func (s *Server) apply(now time.Duration, entries []raft.Entry) {
 		s.loading.task = s.backupLoad
 	}
 	if s.machine.Restored { // the restored catalog may not match the current members
-		s.machine.Restored, s.duties.nextFullReconcile = false, now
+		s.machine.Restored, s.tasks.nextFullReconcile = false, now
 	}
 }
 
@@ -383,7 +383,7 @@ func (s *Server) checkLeadership(now time.Duration) {
 		}
 		if l.role == raft.Leader && s.lastLeadership.role != raft.Leader {
 			s.divergence.startLeading(now)
-			s.duties.reset(now)
+			s.tasks.reset(now)
 		}
 		s.lastLeadership = l
 	}

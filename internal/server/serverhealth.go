@@ -103,7 +103,7 @@ func (s *Server) health(now time.Duration) Health {
 		h.Healthy = h.Healthy && sh.Healthy
 		h.Servers = append(h.Servers, sh)
 	}
-	maps.DeleteFunc(s.duties.healthRecords, func(id raft.NodeID, _ *healthRecord) bool { return !c.Contains(id) })
+	maps.DeleteFunc(s.tasks.healthRecords, func(id raft.NodeID, _ *healthRecord) bool { return !c.Contains(id) })
 	h.FailureTolerance = max(0, h.numHealthyVoters()-(h.numVoters()/2+1))
 	slices.SortFunc(h.Servers, func(a, b ServerHealth) int { return cmp.Compare(a.ID, b.ID) })
 	return h
@@ -123,10 +123,10 @@ func (s *Server) isHealthy(h ServerHealth, committed raft.Index) bool {
 // only if it is unreachable over both gossip and Raft. A server that has failed in
 // gossip but still responds to the leader counts toward the quorum.
 func (s *Server) recordHealth(now time.Duration, h ServerHealth) *healthRecord {
-	rec := s.duties.healthRecords[h.ID]
+	rec := s.tasks.healthRecords[h.ID]
 	if rec == nil {
 		rec = &healthRecord{healthy: h.Healthy, since: now}
-		s.duties.healthRecords[h.ID] = rec
+		s.tasks.healthRecords[h.ID] = rec
 	}
 	if rec.healthy != h.Healthy {
 		rec.healthy, rec.since = h.Healthy, now

@@ -142,8 +142,8 @@ func TestSessionIsNotRenewedOnceExpiryIsProposed(t *testing.T) {
 	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	g.createSession(l, kv.Session{ID: "s", TTL: sessionTTL})
-	for !l.duties.timers.bySession["s"].expiring {
-		g.holdMessages = l.duties.timers.deadline()-g.now <= 20*time.Millisecond // hold messages while the expiry is proposed
+	for !l.tasks.timers.bySession["s"].expiring {
+		g.holdMessages = l.tasks.timers.deadline()-g.now <= 20*time.Millisecond // hold messages while the expiry is proposed
 		g.advance(10 * time.Millisecond)
 	}
 	id := g.send(l, RenewCommand("s"))
@@ -339,7 +339,7 @@ func TestManySessionsExpireTogether(t *testing.T) {
 	l.up = false // the new leader restarts all TTLs at the same time
 	l = g.leader()
 	g.waitUntil("all sessions expire", 2*sessionTTL, func() bool { return !l.View().KV.HasSessions() })
-	if ts := &l.duties.timers; len(ts.heap)+len(ts.bySession)+len(ts.expiring) > 0 {
+	if ts := &l.tasks.timers; len(ts.heap)+len(ts.bySession)+len(ts.expiring) > 0 {
 		t.Errorf("the leader still has %d timers, %d TTLs and %d pending expirations, want none", len(ts.heap), len(ts.bySession), len(ts.expiring))
 	}
 }

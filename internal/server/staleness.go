@@ -128,7 +128,7 @@ func (s *Server) publishFreshness(now time.Duration) {
 		s.freshness.currentAt.Store(int64(now))
 	}
 	s.updateViewAge(now)
-	s.logWasCut = s.logWasCut && s.raft.Newcomer()
+	s.logTruncated = s.logTruncated && s.raft.Newcomer()
 	s.publishStatus(now)
 	s.publishSettled()
 }

@@ -22,10 +22,10 @@ type HashTask struct {
 // applied exactly that entry, so a round needs neither a log entry nor a pause in the
 // writes. A server that misses the entry skips the round.
 type stateCheck struct {
-	own     StateHash // the latest round
-	pending bool      // own.At has not been applied yet
-	hashing bool      // a HashTask is in progress
-	judged  bool      // this server has completed a round since it started or skipped one
+	own            StateHash // the latest round
+	pending        bool      // own.At has not been applied yet
+	hashing        bool      // a HashTask is in progress
+	completedRound bool      // this server has completed a round since it started or skipped one
 
 	// On a leader: when the next periodic round is due, and the earliest time for one
 	// that a follower has requested.
@@ -43,7 +43,7 @@ const (
 func (s *Server) wantsStateCheck() bool {
 	d, h := &s.divergence, &s.divergence.hashes
 	busy := h.hashing || h.pending && h.own.At.Term == d.own.term
-	return (!h.judged || d.suspect()) && !busy && d.own.accepted() && s.machine.View.Term == uint64(d.own.term)
+	return (!h.completedRound || d.suspect()) && !busy && d.own.accepted() && s.machine.View.Term == uint64(d.own.term)
 }
 
 // maybeStartStateCheck starts a round on the leader if one is due or req needs one.
@@ -91,7 +91,7 @@ func (s *Server) maybeHash(now time.Duration) {
 	if !h.hashing && v.Index == uint64(h.own.At.Index) && v.Term == uint64(h.own.At.Term) {
 		h.hashing, s.out.Hash = true, &HashTask{View: v, round: h.own, started: now}
 	} else {
-		h.own.At, h.judged = raft.Position{}, h.judged && h.hashing // it asks for another round if it is idle
+		h.own.At, h.completedRound = raft.Position{}, h.completedRound && h.hashing // it asks for another round if it is idle
 	}
 }
 
@@ -107,16 +107,16 @@ func (s *Server) Hashed(now time.Duration, t *HashTask, sum uint64) {
 		s.divergence.own.nextAt = now
 		return
 	}
-	h.judged = true
+	h.completedRound = true
 	h.nextAt = now + max(stateCheckInterval, stateCheckFactor*(now-t.started))
 	h.notBefore = now + max(wantedCheckInterval, wantedFactor*(now-t.started))
-	s.judgeOwnState()
+	s.checkOwnStateHash()
 	s.announceStateCheck()
 }
 
-// judgeState joins the leader's round on a follower, and compares the hashes once both
+// compareStateHash joins the leader's round on a follower, and compares the hashes once both
 // are known.
-func (s *Server) judgeState(now time.Duration, r *CheckReply) {
+func (s *Server) compareStateHash(now time.Duration, r *CheckReply) {
 	d, h := &s.divergence, &s.divergence.hashes
 	switch {
 	case r.State.At.Term != r.Term: // the leader has not started a round
@@ -124,19 +124,19 @@ func (s *Server) judgeState(now time.Duration, r *CheckReply) {
 		s.joinStateCheck(now, r.State)
 	case r.State.Sum == 0 || h.own.Sum == 0:
 	case r.State.Sum == h.own.Sum:
-		h.judged, d.state, d.unproven = true, difference{}, false
+		h.completedRound, d.state, d.unproven = true, difference{}, false
 	default:
 		if diff := (difference{d.own.leader, h.own.At.Index}); d.state != diff {
-			h.judged, d.state, d.own.nextAt = true, diff, now
+			h.completedRound, d.state, d.own.nextAt = true, diff, now
 			s.warn(now, "divergence: %s", s.divergenceReason())
 		}
 		s.stopIfMajority("state", d.state.index, r.SameState)
 	}
 }
 
-// judgeOwnState stops a leader if a majority has reported one and the same other hash.
+// checkOwnStateHash stops a leader if a majority has reported one and the same other hash.
 // Followers that also differ from each other prove nothing about the leader.
-func (s *Server) judgeOwnState() {
+func (s *Server) checkOwnStateHash() {
 	own := s.divergence.hashes.own
 	differing := s.reporters(func(r *CheckRequest) bool {
 		return own.Sum != 0 && r.State.Sum != 0 && r.State.sameRound(own) && r.State.Sum != own.Sum
@@ -151,8 +151,8 @@ func (s *Server) judgeOwnState() {
 // round starts at once unless its state is known to be sound.
 func (d *divergence) startLeading(now time.Duration) {
 	d.own, d.reports = leaderCheck{}, map[raft.NodeID]*CheckRequest{}
-	d.hashes = stateCheck{hashing: d.hashes.hashing, judged: d.hashes.judged && !d.suspect()}
-	if d.hashes.judged {
+	d.hashes = stateCheck{hashing: d.hashes.hashing, completedRound: d.hashes.completedRound && !d.suspect()}
+	if d.hashes.completedRound {
 		d.hashes.nextAt = now + stateCheckInterval
 	}
 }

@@ -128,7 +128,7 @@ func (s *Server) blockedReason() string {
 	case s.missedRecovery():
 		return s.missedRecoveryReason()
 	}
-	return cmp.Or(s.outrankedReason(), s.divergenceReason())
+	return cmp.Or(s.blockedRecoveryReason(), s.divergenceReason())
 }
 
 // Check returns an error describing a violated Raft invariant, or nil. It reads the

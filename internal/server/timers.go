@@ -154,7 +154,7 @@ func (ts *timers) sweep(state *kv.State) {
 // expireTimers proposes the expiry of all due timers. This server must be the leader,
 // and its View must be current.
 func (s *Server) expireTimers(now time.Duration) {
-	ts := &s.duties.timers
+	ts := &s.tasks.timers
 	ts.sweep(s.machine.View.KV)
 	expired := ts.popExpired(now, s.machine.View.KV)
 	if len(expired) == 0 {
@@ -196,13 +196,13 @@ func (s *Server) renew(w *write, id string) {
 // finishRenewal completes a renewal after its round. At this point the View contains
 // everything that was committed when the round started.
 func (s *Server) finishRenewal(now time.Duration, r *renewal) {
-	if !s.isLeader() || !s.duties.viewCurrent {
+	if !s.isLeader() || !s.tasks.viewCurrent {
 		renewalDeferred.Hit()
 		s.queueForRetry(r.write) // the new leader owns the timer
 		return
 	}
 	session, _ := s.machine.View.KV.Session(r.session, nil)
-	t := s.duties.timers.bySession[r.session]
+	t := s.tasks.timers.bySession[r.session]
 	switch {
 	case session == nil:
 		s.finish(r.write, state.Result{}, nil)
@@ -213,7 +213,7 @@ func (s *Server) finishRenewal(now time.Duration, r *renewal) {
 		s.queueForRetry(r.write) // retry once the session has expired
 		return
 	default:
-		s.duties.timers.restart(now, t)
+		s.tasks.timers.restart(now, t)
 	}
 	s.finish(r.write, state.Result{OK: true, Data: kv.AppendSession(nil, session)}, nil)
 }

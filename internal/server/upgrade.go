@@ -55,7 +55,7 @@ func (s *Server) clusterLevel() state.Level {
 
 // supports reports whether the leader may propose commands of the given level.
 func (s *Server) supports(level state.Level) bool {
-	if max(s.machine.View.Level, s.duties.proposedLevel) >= level {
+	if max(s.machine.View.Level, s.tasks.proposedLevel) >= level {
 		return true
 	}
 	// The Status may be out of date, but spares each write a scan of the members.
@@ -73,7 +73,7 @@ func (s *Server) levelBlocker(level state.Level) string {
 			continue
 		}
 		switch a := agenttags.ParseAgent(m); {
-		case a.Datacenter != s.cfg.Datacenter || s.isStranger(m):
+		case a.Datacenter != s.cfg.Datacenter || s.isForeign(m):
 		case a.Level < level:
 			return fmt.Sprintf("%s runs version %s, which does not support it: upgrade that server, or use 'praetor force-leave' if it is gone", m.Name, a.Build)
 		case m.Tags[agenttags.TagNoHistory] != "":
@@ -122,10 +122,10 @@ func (s *Server) proposeAs(now time.Duration, accessor string, cmds [][]byte) (r
 	cmds = s.stamp(now, accessor, cmds)
 	index, term, err := s.raft.Propose(now, cmds)
 	if err == nil && changesTracking {
-		s.duties.trackingChangedAt = s.raft.LastIndex()
+		s.tasks.trackingChangedAt = s.raft.LastIndex()
 	}
 	if err == nil {
-		s.duties.proposedLevel = max(s.duties.proposedLevel, state.RequiredLevel(cmds))
+		s.tasks.proposedLevel = max(s.tasks.proposedLevel, state.RequiredLevel(cmds))
 	}
 	return index, term, err
 }
@@ -133,5 +133,5 @@ func (s *Server) proposeAs(now time.Duration, accessor string, cmds [][]byte) (r
 // tooOldToJoin reports whether the log contains, or may contain, commands that a server
 // does not support.
 func (s *Server) tooOldToJoin(a agenttags.Agent) bool {
-	return a.Level < max(s.machine.View.Level, s.duties.proposedLevel)
+	return a.Level < max(s.machine.View.Level, s.tasks.proposedLevel)
 }

@@ -26,7 +26,7 @@ func TestSecurityTagsRoundTrip(t *testing.T) {
 	}
 }
 
-func TestStrictStrangersDoNotAffectAClient(t *testing.T) {
+func TestStrictForeignServersDoNotAffectAClient(t *testing.T) {
 	members := parseServers(t, "s1=7 s2=7 s3=7 s4=9 s5=7.a s6=0")
 	for i, m := range members {
 		// s1 is in the cluster, but only its own settings are strict.

@@ -190,6 +190,6 @@ func BenchmarkCleanupAfterLargeDeletion(b *testing.B) {
 			b.ReportMetric(float64(n), name+"-slices")
 		}
 		measure("wake", func() bool { return len(m.PendingWakeups) > 0 }, m.WakeSome)
-		measure("tidy", func() bool { return m.View.KV.NeedsCompaction() }, m.Tidy)
+		measure("tidy", func() bool { return m.View.KV.NeedsCompaction() }, m.FreeDeleted)
 	}
 }

@@ -276,10 +276,10 @@ func (v *View) Apply(cmd []byte) (next *View, res Result, notify func(), err err
 	}, nil
 }
 
-// Limits on the work done by one call to WakeSome or Tidy after a large deletion.
+// Limits on the work done by one call to WakeSome or FreeDeleted after a large deletion.
 const (
 	WakeBatchSize = 16384 // deleted keys whose waiters are woken
-	tidyBatchSize = 512   // deleted entries whose memory is released
+	freeBatchSize = 512   // deleted entries whose memory is released
 )
 
 // notify wakes the waiters affected by the last batch. After a very large deletion, it
@@ -302,10 +302,10 @@ func (m *Machine) WakeSome() {
 	}
 }
 
-// Tidy frees the memory of up to tidyBatchSize deleted entries. Call it only if
+// FreeDeleted frees the memory of up to freeBatchSize deleted entries. Call it only if
 // m.View.KV.NeedsCompaction() is true.
-func (m *Machine) Tidy() {
+func (m *Machine) FreeDeleted() {
 	v := *m.View
-	v.KV = v.KV.Compact(tidyBatchSize)
+	v.KV = v.KV.Compact(freeBatchSize)
 	m.View = &v
 }

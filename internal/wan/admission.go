@@ -22,7 +22,7 @@ func (d *Directory) CheckAdmission(newMembers, members []swim.Member) (err error
 	for i, n := range newMembers {
 		a := agenttags.ParseAgent(n)
 		dc := d.datacenters[strings.ToLower(a.Datacenter)]
-		holder := findRivalMember(a, members)
+		holder := findConflictingMember(a, members)
 		var cause error
 		switch {
 		case d.isLocal(a.Datacenter):
@@ -47,7 +47,7 @@ func (d *Directory) CheckAdmission(newMembers, members []swim.Member) (err error
 		if cause == nil {
 			continue
 		}
-		d.newCandidate = d.addSighting(peerOf(n), false) || d.newCandidate
+		d.newCandidate = d.addObservation(peerOf(n), false) || d.newCandidate
 		if err == nil && holder != nil {
 			err = fmt.Errorf("%s at %v is rejected while %s at %v is a member: %w", n.Name, n.Addr, holder.Name, holder.Addr, cause)
 		} else if i == 0 {
@@ -72,10 +72,10 @@ func (e *NameTakenError) Error() string {
 		e.Datacenter, e.ReportedBy, uint64(e.Holder), uint64(e.Claimant), e.Datacenter)
 }
 
-// findRivalMember returns a live member of a's datacenter that belongs to another
+// findConflictingMember returns a live member of a's datacenter that belongs to another
 // cluster. It returns nil if there is none, or if a's own cluster also has a live
 // member.
-func findRivalMember(a agenttags.Agent, members []swim.Member) (found *swim.Member) {
+func findConflictingMember(a agenttags.Agent, members []swim.Member) (found *swim.Member) {
 	for i, m := range members {
 		b := agenttags.ParseAgent(m)
 		switch {

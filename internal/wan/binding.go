@@ -115,8 +115,8 @@ func (d *Directory) Bind(name string, unixMilli int64) {
 			found = a.Identity
 		}
 	}
-	isRival := func(k Candidate) bool { return k.Cluster != found.Cluster }
-	if dc.Cluster == 0 && found.Cluster != 0 && !slices.ContainsFunc(d.Candidates(name), isRival) {
+	conflicts := func(k Candidate) bool { return k.Cluster != found.Cluster }
+	if dc.Cluster == 0 && found.Cluster != 0 && !slices.ContainsFunc(d.Candidates(name), conflicts) {
 		dc.rebind(Binding{Name: dc.Name, Identity: agenttags.Identity{Cluster: found.Cluster}, Since: unixMilli})
 		d.refresh()
 	}

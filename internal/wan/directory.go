@@ -31,7 +31,7 @@ type Directory struct {
 	members     []swim.Member          // servers in the WAN pool, sorted by rank
 	datacenters map[string]*datacenter // keyed by lowercase name
 
-	sightings    []sighting
+	sightings    []observation
 	newCandidate bool            // see TakeNewCandidate
 	rejection    *NameTakenError // see Rejection
 }
@@ -135,7 +135,7 @@ func (d *Directory) refresh() {
 			d.refreshDatacenter(dc, members[dc])
 		}
 	}
-	d.sightings = slices.DeleteFunc(d.sightings, func(s sighting) bool { return d.leftPool || d.accepts(s.Datacenter, s.Identity) })
+	d.sightings = slices.DeleteFunc(d.sightings, func(s observation) bool { return d.leftPool || d.accepts(s.Datacenter, s.Identity) })
 }
 
 // refreshDatacenter selects a remote datacenter's servers from the members that use its

@@ -119,14 +119,14 @@ func TestLaterEpochReplacesADatacenterOnlyAfterARecovery(t *testing.T) {
 		agenttags.Identity{Cluster: 7, Epoch: e}.SetTags(m.Tags)
 		return m
 	}
-	s4, s5, s6, stranger := server(4, swim.Alive, 0), server(5, swim.Alive, 0), server(6, swim.Alive, 0), server(8, swim.Alive, epoch)
+	s4, s5, s6, foreign := server(4, swim.Alive, 0), server(5, swim.Alive, 0), server(6, swim.Alive, 0), server(8, swim.Alive, epoch)
 	for name, c := range map[string]struct {
 		members []swim.Member
 		follows bool
 	}{
-		"a drill beside healthy servers":     {[]swim.Member{s4, s5, server(6, swim.Dead, 0), stranger}, false},
+		"a drill beside healthy servers":     {[]swim.Member{s4, s5, server(6, swim.Dead, 0), foreign}, false},
 		"one of the servers has recovered":   {[]swim.Member{s4, s5, server(6, swim.Alive, epoch)}, true},
-		"the servers have lost their quorum": {[]swim.Member{s4, server(5, swim.Dead, 0), server(6, swim.Dead, 0), stranger}, true},
+		"the servers have lost their quorum": {[]swim.Member{s4, server(5, swim.Dead, 0), server(6, swim.Dead, 0), foreign}, true},
 	} {
 		d := New("dc1", "a")
 		d.Self.Cluster = 1

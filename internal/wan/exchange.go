@@ -41,8 +41,8 @@ func (p Peer) toFailedMember() swim.Member {
 	return swim.Member{Name: p.Name, Addr: p.Gossip, Tags: tags, State: swim.Dead}
 }
 
-// A sighting records a server that may belong to a candidate cluster.
-type sighting struct {
+// An observation records a server that may belong to a candidate cluster.
+type observation struct {
 	Peer
 	responded bool // whether it responded in the latest exchange
 }
@@ -66,14 +66,14 @@ func (d *Directory) accepts(name string, id agenttags.Identity) bool {
 	return dc != nil && dc.Cluster != 0 && dc.Accepts(id)
 }
 
-// addSighting adds a server to the next round of exchanges, unless it is already
+// addObservation adds a server to the next round of exchanges, unless it is already
 // accepted. It reports whether the server was added.
-func (d *Directory) addSighting(p Peer, responded bool) bool {
+func (d *Directory) addObservation(p Peer, responded bool) bool {
 	if p.Cluster == 0 || !p.Addr.IsValid() || d.isLocal(p.Datacenter) || d.accepts(p.Datacenter, p.Identity) ||
-		len(d.sightings) == maxSightings || slices.ContainsFunc(d.sightings, func(s sighting) bool { return s.Addr == p.Addr }) {
+		len(d.sightings) == maxSightings || slices.ContainsFunc(d.sightings, func(s observation) bool { return s.Addr == p.Addr }) {
 		return false
 	}
-	d.sightings = append(d.sightings, sighting{p, responded})
+	d.sightings = append(d.sightings, observation{p, responded})
 	return true
 }
 
@@ -84,7 +84,7 @@ func (d *Directory) RecordConflict(addr netip.AddrPort, holder swim.Member) {
 	p := peerOf(holder)
 	p.Identity = agenttags.Identity{Cluster: UnknownCluster}
 	p.Gossip, p.Addr = addr, netip.AddrPortFrom(addr.Addr(), p.Addr.Port())
-	d.newCandidate = d.addSighting(p, false) || d.newCandidate
+	d.newCandidate = d.addObservation(p, false) || d.newCandidate
 }
 
 // TakeNewCandidate reports whether a new candidate has appeared since the last call, in
@@ -99,7 +99,7 @@ func (d *Directory) TakeNewCandidate() (found bool) {
 // HasUnacceptedClaim reports whether a cluster that has not been accepted appears to be
 // using name.
 func (d *Directory) HasUnacceptedClaim(name string) bool {
-	return slices.ContainsFunc(d.sightings, func(s sighting) bool { return strings.EqualFold(s.Datacenter, name) })
+	return slices.ContainsFunc(d.sightings, func(s observation) bool { return strings.EqualFold(s.Datacenter, name) })
 }
 
 // Candidates returns the clusters that are waiting to be accepted for name. Servers of
@@ -161,15 +161,15 @@ func (d *Directory) Message() Message {
 
 // RecordResponse records that the server at p's address responded with p's identity.
 func (d *Directory) RecordResponse(p Peer) {
-	known := slices.ContainsFunc(d.sightings, func(s sighting) bool { return s.responded && s.Addr == p.Addr })
-	// Drop any previous sighting at this address, so that addSighting can replace it.
+	known := slices.ContainsFunc(d.sightings, func(s observation) bool { return s.responded && s.Addr == p.Addr })
+	// Drop any previous observation at this address, so that addObservation can replace it.
 	d.RecordNoResponse(p.Addr)
-	d.newCandidate = d.addSighting(p, true) && !known || d.newCandidate
+	d.newCandidate = d.addObservation(p, true) && !known || d.newCandidate
 }
 
 // RecordNoResponse records that no server responded at addr.
 func (d *Directory) RecordNoResponse(addr netip.AddrPort) {
-	d.sightings = slices.DeleteFunc(d.sightings, func(s sighting) bool { return s.Addr == addr })
+	d.sightings = slices.DeleteFunc(d.sightings, func(s observation) bool { return s.Addr == addr })
 }
 
 // Receive merges another server's bindings into the directory, provided that each
@@ -181,7 +181,7 @@ func (d *Directory) Receive(m Message) bool {
 	}
 	if !fromLocal && d.CheckCaller(m.Datacenter, m.Cluster) != nil {
 		for _, s := range m.Servers {
-			d.addSighting(Peer{m.Datacenter, m.Identity, s}, false)
+			d.addObservation(Peer{m.Datacenter, m.Identity, s}, false)
 		}
 		return false
 	}
@@ -208,7 +208,7 @@ func (d *Directory) Receive(m Message) bool {
 		}
 	}
 	for _, p := range m.Candidates {
-		d.addSighting(p, false)
+		d.addObservation(p, false)
 	}
 	d.refresh()
 	return true

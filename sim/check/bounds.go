@@ -11,11 +11,11 @@ import (
 // converge, not runs that are slow. The constants maxJoinBackoff, sendTimeout and
 // callTimeout are declared in package world.
 const (
-	// BoundFound is the time limit for peer discovery. A starting server contacts its
+	// BoundRediscovery is the time limit for peer discovery. A starting server contacts its
 	// previously known peers, for up to 10 s each. After maxJoinBackoff, it finds a
 	// peer that has moved by looking up its name. This time is not granted if every
 	// server already knows a working address for every other server.
-	BoundFound = 60 * time.Second
+	BoundRediscovery = 60 * time.Second
 
 	// BoundLeader limits leader election. Connections broken by a partition are
 	// detected after sendTimeout and reestablished within 2 s. After that, an election
@@ -37,11 +37,11 @@ const (
 	// the catalog immediately and reconciles all members every minute.
 	BoundCatalog = 90 * time.Second
 
-	// BoundCalm is how long after the last fault the cluster counts as settled; see
+	// BoundStable is how long after the last fault the cluster counts as settled; see
 	// World.Calm. It allows for anti-entropy. An agent detects a failed call to the
 	// servers after callTimeout and retries within 15 s. If a delayed call overwrote a
 	// newer one, the agent's next full sync, within 90 s, repairs the catalog.
-	BoundCalm = 150 * time.Second
+	BoundStable = 150 * time.Second
 
 	// boundRejoin limits reconnecting to a member that is considered dead, which is
 	// attempted every 30 s.

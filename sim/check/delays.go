@@ -43,7 +43,7 @@ type syncProgress struct {
 
 // faultFree is like Calm, but also requires a network without any faults.
 func (c *latencyChecker) faultFree() bool {
-	return c.Now()-c.Disturbed() > BoundCalm && c.Clear() && c.Calm()
+	return c.Now()-c.Disturbed() > BoundStable && c.Clear() && c.Calm()
 }
 
 // Begun records a write that is sent directly to a leader.
@@ -63,7 +63,7 @@ func (c *latencyChecker) Answered(op *history.Op, a Agent) {
 	if op.Kind.Writes() || op.Mode != state.Stale || !op.Known || op.Age <= boundPropagation {
 		return
 	}
-	if h := a.Host(); c.faultFree() && h.Well(c.Now()-BoundCalm) && a.Server().Status().Config.IsVoter(h.ID()) {
+	if h := a.Host(); c.faultFree() && h.Well(c.Now()-BoundStable) && a.Server().Status().Config.IsVoter(h.ID()) {
 		c.Fail(ruleStaleIsRecent, hostNames(h), "%v: reports a staleness of %v", op, op.Age)
 	}
 }

@@ -21,7 +21,7 @@ type World interface {
 	// effect.
 	Disturbed() time.Duration
 	// Calm reports whether the cluster has settled, so that all guarantees must hold:
-	// it has a leader and has had no faults and little packet loss for BoundCalm.
+	// it has a leader and has had no faults and little packet loss for BoundStable.
 	Calm() bool
 	// Clear reports whether the network is fault-free: no link has a fault rate, a
 	// bandwidth limit or a high latency.

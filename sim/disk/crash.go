@@ -13,23 +13,23 @@ import (
 // sectorSize is the unit of atomic writes, in bytes.
 const sectorSize = 512
 
-// Leaves is a crash mode: it specifies what a crash leaves of the unsynced data.
-type Leaves uint8
+// CrashMode specifies what a crash leaves of the unsynced data.
+type CrashMode uint8
 
-// Values of Leaves.
+// The crash modes.
 const (
-	Anything   Leaves = iota // random for each write and directory change
-	Nothing                  // everything is lost
-	Parts                    // writes are torn where possible; directory changes are random
-	Everything               // everything is kept
+	KeepRandom CrashMode = iota // random for each write and directory change
+	KeepNone                    // everything is lost
+	KeepTorn                    // writes are torn where possible; directory changes are random
+	KeepAll                     // everything is kept
 )
 
 // Crash simulates a power failure. A random part of the unsynced data survives, and all
 // open files become invalid. The disk can be used again immediately.
-func (d *Disk) Crash(rng *rand.Rand) { d.CrashLeaving(Anything, rng) }
+func (d *Disk) Crash(rng *rand.Rand) { d.CrashWith(KeepRandom, rng) }
 
-// CrashLeaving is like Crash, but mode determines what happens to unsynced data.
-func (d *Disk) CrashLeaving(mode Leaves, rng *rand.Rand) {
+// CrashWith is like Crash, but mode determines what happens to unsynced data.
+func (d *Disk) CrashWith(mode CrashMode, rng *rand.Rand) {
 	d.stats.Crashes++
 	after := d.afterCrash(
 		func(int) bool {
@@ -49,7 +49,7 @@ func (d *Disk) CrashLeaving(mode Leaves, rng *rand.Rand) {
 // Crashed returns a new disk in a state that a crash at this moment could leave. It
 // does not modify d.
 func (d *Disk) Crashed(rng *rand.Rand) *Disk {
-	return d.afterCrash(func(int) bool { return Anything.keeps(rng) }, func(_, _ int, w write) []write { return Anything.survivors(rng, w) })
+	return d.afterCrash(func(int) bool { return KeepRandom.keeps(rng) }, func(_, _ int, w write) []write { return KeepRandom.survivors(rng, w) })
 }
 
 // Copy returns a new disk that holds the durable contents of d.
@@ -129,24 +129,24 @@ func (d *Disk) AppendGarbage(rng *rand.Rand) string {
 }
 
 // keeps decides whether a directory change survives.
-func (l Leaves) keeps(rng *rand.Rand) bool {
+func (l CrashMode) keeps(rng *rand.Rand) bool {
 	switch l {
-	case Nothing:
+	case KeepNone:
 		return false
-	case Everything:
+	case KeepAll:
 		return true
 	}
 	return rng.IntN(2) == 0
 }
 
 // survivors returns the parts of a write that survive.
-func (l Leaves) survivors(rng *rand.Rand, w write) []write {
+func (l CrashMode) survivors(rng *rand.Rand, w write) []write {
 	switch l {
-	case Nothing:
+	case KeepNone:
 		return nil
-	case Everything:
+	case KeepAll:
 		return []write{w}
-	case Parts:
+	case KeepTorn:
 		return tear(rng, w)
 	}
 	return randomSurvivors(rng, w)

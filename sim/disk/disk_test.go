@@ -163,17 +163,17 @@ func TestCrashMatchesCrashStates(t *testing.T) {
 
 func TestCrashLeavingHonorsMode(t *testing.T) {
 	for _, c := range []struct {
-		mode             disk.Leaves
+		mode             disk.CrashMode
 		lost, torn, kept int
-	}{{disk.Nothing, 51, 0, 0}, {disk.Parts, 0, 50, 0}, {disk.Everything, 0, 0, 51}} {
+	}{{disk.KeepNone, 51, 0, 0}, {disk.KeepTorn, 0, 50, 0}, {disk.KeepAll, 0, 0, 51}} {
 		d, f := newSyncedDisk(t, "")
 		for i := range 50 {
 			write(t, f, strings.Repeat("x", 600), int64(i*600))
 		}
 		must(t, d.Rename("a", "b"))
-		d.CrashLeaving(c.mode, rand.New(rand.NewPCG(3, 4)))
+		d.CrashWith(c.mode, rand.New(rand.NewPCG(3, 4)))
 		s := d.Stats()
-		if c.mode == disk.Parts { // the rename is kept or lost at random
+		if c.mode == disk.KeepTorn { // the rename is kept or lost at random
 			s.Lost, s.Kept = 0, 0
 		}
 		if s.Lost != c.lost || s.Torn != c.torn || s.Kept != c.kept {

@@ -25,7 +25,7 @@
 //	AAAABB                            write 1 torn, write 2 lost
 //	AAAAAAAA....CCCC                  write 1 lost, write 2 kept, zeros between
 //
-// [Disk.Crash] picks one of these states at random. [Disk.CrashLeaving] picks one in
+// [Disk.Crash] picks one of these states at random. [Disk.CrashWith] picks one in
 // which all writes are lost, torn or kept. [Disk.CrashStates] enumerates all states of
 // a short history. A crash never changes durable data; only an injected fault does,
 // through the hook in [Disk.Fault].

@@ -40,8 +40,8 @@ func (l *Ledger) Chance(k Kind, p PPM, fired bool) {
 	}
 }
 
-// Ask records that a step requested a fault.
-func (l *Ledger) Ask(k Kind) { l.counts[k].expected++ }
+// Expect records that a step requested a fault.
+func (l *Ledger) Expect(k Kind) { l.counts[k].expected++ }
 
 // Fire records that a requested fault found its target.
 func (l *Ledger) Fire(k Kind) { l.counts[k].fired++ }

@@ -12,5 +12,5 @@ var NetworkLimits = []struct {
 	{Tail, 6, 5}, {Flip, 6, 3}, {Garble, 6, 2}, {Reset, 4, 3},
 }
 
-// LeastBandwidth is the lowest bandwidth in a random run, in bytes per second.
-const LeastBandwidth = 50_000
+// MinBandwidth is the lowest bandwidth in a random run, in bytes per second.
+const MinBandwidth = 50_000

@@ -9,3 +9,13 @@ func Lost(c Command) *Problem { return CheckRoundTrip(c) }
 //
 // Deprecated: Use [SpuriousWakeup].
 const WokenInVain = SpuriousWakeup
+
+// Question is the former name of [Read].
+//
+// Deprecated: Use [Read].
+type Question = Read
+
+// Questions is the former name of [Reads].
+//
+// Deprecated: Use [Reads].
+var Questions = Reads

@@ -15,9 +15,9 @@ import (
 	"praetor/dns"
 )
 
-// dnsQuestions returns reads that go through the real DNS handler. Each result is the
+// dnsReads returns reads that go through the real DNS handler. Each result is the
 // response code followed by the sorted records.
-func dnsQuestions() []Question {
+func dnsReads() []Read {
 	reads := &readList{store: Catalog}
 	query := func(qtype uint16, suffix string) func(view, string, waiter) ([]string, uint64) {
 		return func(v view, name string, _ waiter) ([]string, uint64) { return dig(v.Catalog, name+suffix, qtype), 0 }
@@ -142,16 +142,16 @@ func (s dnsSource) Service(_ context.Context, _, name string) ([]catalog.Instanc
 	return first(s.Instances(name, nil)), nil
 }
 
-func (s dnsSource) ByAddress(_ context.Context, _ string, ip netip.Addr) (dns.Holders, error) {
-	return dns.Holders{Nodes: first(s.NodesByAddress(ip, nil)), Services: s.ServicesByAddress(ip)}, nil
+func (s dnsSource) ByAddress(_ context.Context, _ string, ip netip.Addr) (dns.AddressOwners, error) {
+	return dns.AddressOwners{Nodes: first(s.NodesByAddress(ip, nil)), Services: s.ServicesByAddress(ip)}, nil
 }
 
-func (s dnsSource) Query(_ context.Context, rng *rand.Rand, _, name string, origin catalog.Asker) (*dns.QueryAnswer, error) {
+func (s dnsSource) Query(_ context.Context, rng *rand.Rand, _, name string, origin catalog.QuerySource) (*dns.QueryAnswer, error) {
 	q, _, err := s.Resolve(name, nil)
 	if err != nil {
 		return nil, nil // there is no such query
 	}
-	return &dns.QueryAnswer{Service: q.Service.Service, DNS: q.DNS, Execution: s.Execute(q, origin, catalog.Elsewhere{}, rng)}, nil
+	return &dns.QueryAnswer{Service: q.Service.Service, DNS: q.DNS, Execution: s.Execute(q, origin, catalog.RemoteDatacenters{}, rng)}, nil
 }
 
 func (dnsSource) Datacenters(context.Context) ([]string, error) { return []string{"dc1"}, nil }

@@ -112,7 +112,7 @@ func TestLargeDeletionMatchesModel(t *testing.T) {
 			m.WakeSome()
 		}
 		if m.View.KV.NeedsCompaction() && h.rng.IntN(2) == 0 {
-			m.Tidy()
+			m.FreeDeleted()
 			tidySteps++
 		}
 		h.requireNoProblem(h.Step(command, m.View, results[0]))

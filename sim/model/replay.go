@@ -26,7 +26,7 @@ func NewReplay(v *state.View) *Replay {
 }
 
 // readStride spreads the cost of comparing reads: each log entry compares only one in
-// readStride of the reads in Questions. A wrong result usually persists for enough
+// readStride of the reads in Reads. A wrong result usually persists for enough
 // entries to be caught.
 const readStride = 8
 
@@ -86,8 +86,8 @@ func (r *Replay) checkHistory(before *state.View, now bool) *Problem {
 // compareReads compares the subset of the reads that is scheduled for the given log
 // index.
 func (r *Replay) compareReads(index uint64) *Problem {
-	for i := int(index % readStride); i < len(Questions); i += readStride {
-		q := Questions[i]
+	for i := int(index % readStride); i < len(Reads); i += readStride {
+		q := Reads[i]
 		if got, want := first(q.Ask(r.view, nil)), q.Want(r.model); !equivalent(got, want) {
 			return newProblem(WrongAnswer, "%s: got %s, want %s", q.Name, summarize(got), summarize(want))
 		}

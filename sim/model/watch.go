@@ -31,11 +31,11 @@ func newProblem(kind Kind, format string, args ...any) *Problem {
 	return &Problem{kind, fmt.Sprintf(format, args...)}
 }
 
-// Watch holds a blocking query open on one server for every read in Questions. The zero
+// Watch holds a blocking query open on one server for every read in Reads. The zero
 // value is ready to use.
 type Watch struct {
 	view    *state.View
-	queries []blockingQuery // parallel to Questions
+	queries []blockingQuery // parallel to Reads
 }
 
 // blockingQuery is a blocking query and its latest result.
@@ -52,9 +52,9 @@ type blockingQuery struct {
 func (w *Watch) See(v *state.View, single bool) *Problem {
 	before := w.view
 	if w.view = v; before == nil {
-		w.queries = make([]blockingQuery, len(Questions))
+		w.queries = make([]blockingQuery, len(Reads))
 	}
-	for i, q := range Questions {
+	for i, q := range Reads {
 		if q.Waits == Never || before != nil && !q.Store.changed(before, v) {
 			continue
 		}
@@ -90,7 +90,7 @@ func (w *Watch) See(v *state.View, single bool) *Problem {
 // Compare returns a Problem for the first read whose result differs between two real
 // states, or nil.
 func Compare(got, want *state.View) *Problem {
-	for _, q := range Questions {
+	for _, q := range Reads {
 		gotResult, gotIndex := q.Ask(got, nil)
 		wantResult, wantIndex := q.Ask(want, nil)
 		if !equivalent(gotResult, wantResult) {

@@ -95,10 +95,10 @@ func (r *randomScenario) addLongFault(rng *rand.Rand) time.Duration {
 	return faultsEnd + duration
 }
 
-// addCalmPhase adds a final phase without other faults to some runs. The
+// addFaultFreePhase adds a final phase without other faults to some runs. The
 // checkers relax some rules during faults, so this phase is checked more strictly. It
 // tests either lookups while services change, or the detection of one failed agent.
-func (r *randomScenario) addCalmPhase(rng *rand.Rand) {
+func (r *randomScenario) addFaultFreePhase(rng *rand.Rand) {
 	choice := rng.IntN(10)
 	switch {
 	case choice == 0 && (r.focus == Catalog || r.focus == All && r.agents > 0):

@@ -257,7 +257,7 @@ func (r *randomScenario) addNetworkFaults() {
 		}
 	}
 	if r.rand.IntN(8) == 0 {
-		r.line("network bandwidth=%d", pick(r, fault.LeastBandwidth, 200_000, 1_000_000))
+		r.line("network bandwidth=%d", pick(r, fault.MinBandwidth, 200_000, 1_000_000))
 	}
 }
 
@@ -311,6 +311,6 @@ func (r *randomScenario) addRecovery(seed uint64) {
 	} else {
 		r.line("quiet 30s")
 	}
-	r.addCalmPhase(kernel.Stream(seed, "peace "+r.focus.String()))
+	r.addFaultFreePhase(kernel.Stream(seed, "peace "+r.focus.String()))
 	r.addAgentOutage(kernel.Stream(seed, "absence "+r.focus.String()))
 }

@@ -39,7 +39,7 @@ type Step struct {
 	Verb  string
 	Args  []string
 	Named map[string]string // options, such as ttl=5s or via n1
-	Trap  *Trap             // the trigger of a "when" step, otherwise nil
+	Trap  *Trigger          // the trigger of a "when" step, otherwise nil
 }
 
 // Names returns the names of the built-in scenarios.

@@ -78,7 +78,7 @@ func TestCommentsAndWhitespace(t *testing.T) {
 }
 
 func TestEventAliases(t *testing.T) {
-	want := []Condition{{Who: "any", Kind: Stands, Nth: 1}, {Who: "it", Kind: Yields, Nth: 1}}
+	want := []Condition{{Who: "any", Kind: Campaigns, Nth: 1}, {Who: "it", Kind: StepsDown, Nth: 1}}
 	for _, line := range []string{"when any campaigns, it steps-down: heal", "when any stands, it yields: heal"} {
 		st, err := ParseStep(line)
 		if err != nil {

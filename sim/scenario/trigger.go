@@ -11,10 +11,10 @@ import (
 	"praetor/internal/lib/spelling"
 )
 
-// Trap is a trigger, parsed from a "when" step: a list of conditions that must be met
+// Trigger is a trigger, parsed from a "when" step: a list of conditions that must be met
 // in order, and the step that then runs. A trigger without conditions fires at a fixed
 // time.
-type Trap struct {
+type Trigger struct {
 	Conditions []Condition
 	Delay      time.Duration // from the last condition, or the start of the run, to the step
 	Step       Step
@@ -30,7 +30,7 @@ type Condition struct {
 }
 
 // parseTrigger parses the text of a "when" step.
-func (st Step) parseTrigger() (*Trap, error) {
+func (st Step) parseTrigger() (*Trigger, error) {
 	_, text, _ := strings.Cut(st.Text, "when ")
 	parts := splitUnquoted(text, ':')
 	conditionText, stepText := parts[0], strings.TrimSpace(strings.TrimPrefix(text, parts[0]+":"))
@@ -46,7 +46,7 @@ func (st Step) parseTrigger() (*Trap, error) {
 	if err != nil || len(words) == 0 {
 		return nil, fmt.Errorf("there is no step after the colon")
 	}
-	t := &Trap{}
+	t := &Trigger{}
 	if t.Step, err = (Step{Line: st.Line, Text: stepText}).parse(words); err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (st Step) parseTrigger() (*Trap, error) {
 	return t, t.parseConditions(splitUnquoted(conditionText, ','))
 }
 
-func (t *Trap) parseConditions(clauses []string) error {
+func (t *Trigger) parseConditions(clauses []string) error {
 	for i, clause := range clauses {
 		words, err := splitWords(clause)
 		if err != nil {
@@ -138,10 +138,10 @@ const (
 	Starts                // its process starts
 	Crashes               // loses power
 	Stops                 // its process exits
-	Stands                // becomes a candidate in a term
+	Campaigns             // becomes a candidate in a term
 	Votes                 // votes for another server in a term
 	Leads                 // becomes leader in a term
-	Yields                // steps down in a term
+	StepsDown             // steps down in a term
 	Follows               // follows a leader
 	Truncates             // truncates its log from an index
 	Appends               // appends to its log up to an index
@@ -152,8 +152,8 @@ const (
 
 // KindNames holds the scenario keyword for each Kind.
 var KindNames = [...]string{
-	Says: "says", Starts: "starts", Crashes: "crashes", Stops: "stops", Stands: "campaigns", Votes: "votes",
-	Leads: "leads", Yields: "steps-down", Follows: "follows", Truncates: "truncates",
+	Says: "says", Starts: "starts", Crashes: "crashes", Stops: "stops", Campaigns: "campaigns", Votes: "votes",
+	Leads: "leads", StepsDown: "steps-down", Follows: "follows", Truncates: "truncates",
 	Appends: "appends", Commits: "commits", Applies: "applies", Snapshots: "snapshots",
 }
 

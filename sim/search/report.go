@@ -91,7 +91,7 @@ func (s *Search) ReportJSON(w io.Writer) error {
 	}
 	for _, f := range s.failures {
 		r.Failures = append(r.Failures, failureReport{
-			Seed: f.Seed, Rule: f.Rule, Section: f.Law().Section, Checker: f.Law().File, At: f.At.Seconds(),
+			Seed: f.Seed, Rule: f.Rule, Section: f.Invariant().Section, Checker: f.Invariant().File, At: f.At.Seconds(),
 			Hosts: f.Hosts, Detail: f.Detail, Replay: f.Replay,
 		})
 	}

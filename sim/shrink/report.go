@@ -102,7 +102,7 @@ func (s *shrinker) size() (n Size) {
 // describes the violation and how reliably it reproduces.
 func (s *shrinker) scenario() string {
 	s.deadline = time.Time{} // the runs quoted in the comment must happen even after the deadline
-	rule := s.failure.Law()
+	rule := s.failure.Invariant()
 	var b strings.Builder
 	comment := func(format string, args ...any) {
 		for _, line := range strings.Split(fmt.Sprintf(format, args...), "\n") {

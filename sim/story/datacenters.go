@@ -28,7 +28,7 @@ func (r *Record) crossDatacenter() *Record {
 
 func (r *Record) isCrossDatacenter(e *Event) bool {
 	switch e.Kind {
-	case Step, Ask, Answer, Crash, Stop, Wipe, Broken:
+	case Step, Request, Response, Crash, Stop, Wipe, Broken:
 		return true
 	case Start:
 		// A start after the first second is a restart or a late join, not the initial

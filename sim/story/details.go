@@ -32,7 +32,7 @@ func (r *Record) detailInterestScore(e *Event, hasElections bool) int {
 		return 0
 	case e.Kind == Broken, e.Kind == Step && e.Cause != 0: // a triggered step
 		return 10
-	case e.Kind == Say && e.About.Label != "":
+	case e.Kind == Logged && e.About.Label != "":
 		return 4
 	case e.Kind == Commit, e.Kind == Start:
 		return 2

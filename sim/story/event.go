@@ -16,14 +16,14 @@ const (
 	Stall         // the message sent by event Cause is waiting for its link; Text says why
 	Tick          // one of the server's deadlines expired
 	Sync          // earlier disk writes became durable
-	Say           // the server logged a trace line
+	Logged        // the server logged a trace line
 	Start         // the server started
 	Crash         // the power failed
 	Stop          // the process stopped
-	Stand         // the server became a candidate
+	Campaign      // the server became a candidate
 	Vote          // the server voted for another server
 	Lead          // the server became leader
-	Yield         // the leader stepped down
+	StepDown      // the leader stepped down
 	Follow        // the server started following a leader
 	Truncate      // the log was truncated from About.First
 	Append        // entries were appended up to About.Last
@@ -32,8 +32,8 @@ const (
 	Snapshot      // a snapshot at About.Last was taken or restored
 	Cut           // the link to Peer was cut
 	Heal          // the link to Peer was healed
-	Ask           // a client request arrived
-	Answer        // a client request got its response
+	Request       // a client request arrived
+	Response      // a client request got its response
 	Broken        // an invariant was violated
 	Wipe          // the disk of a stopped server was erased or replaced
 )
@@ -70,7 +70,7 @@ type About struct {
 	First, Last uint64 // log indexes
 	Key         string // key of a client request
 	Topic       string // message category: "raft", "heartbeat", "forward", "gossip", or "exchange"
-	Asked       int    // for a client response (Answer), the ID of its request (Ask)
+	Asked       int    // for a client response, the ID of its Request event
 	Failed      bool   // the response was not "ok", or the trace line reports a problem
 	Label       string // diagram label; if empty, a message's label is derived from Text
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// A Breach describes an invariant violation.
-type Breach struct {
+// A Violation describes an invariant violation.
+type Violation struct {
 	Rule    string // name of the invariant
 	Section string // where the invariant is specified
 	Says    string // the invariant, in one sentence
@@ -22,7 +22,7 @@ type Breach struct {
 	Terms   []uint64 // terms involved
 	Indexes []uint64 // log indexes involved
 	Keys    []string // keys of the requests involved
-	Asked   []int    // IDs of the Ask events of the requests involved
+	Asked   []int    // IDs of the Request events of the requests involved
 }
 
 // A Line is one step of an explanation: what a host did while handling one event.
@@ -37,7 +37,7 @@ type Line struct {
 // An Explanation is the part of a run that led to a violation: the events in its causal
 // past that are relevant to the invariant.
 type Explanation struct {
-	Breach Breach
+	Breach Violation
 	Hosts  []string // hosts involved
 	Lines  []Line   // in chronological order; the last one is the violation
 	Past   int      // number of events in the violation's causal past
@@ -47,8 +47,8 @@ type Explanation struct {
 const maxLines = 30
 
 // Explain returns an explanation of how the violation b came about.
-func Explain(r *Record, b Breach) *Explanation {
-	ex := &explainer{record: r, breach: b, past: causalPast(r, b)}
+func Explain(r *Record, b Violation) *Explanation {
+	ex := &explainer{record: r, violation: b, past: causalPast(r, b)}
 	x := &Explanation{Breach: b, Lines: ex.lines(ex.selectEvents(maxLines)), Past: ex.past.size}
 	for _, h := range b.Hosts {
 		x.Hosts = append(x.Hosts, r.HostName(h))
@@ -73,7 +73,7 @@ func (s *eventSet) add(id int) {
 // each host involved and from the client responses that the violation concerns. For
 // each event in the set, it adds that event's cause and the previous event on the same
 // host ("happened before", Lamport 1978).
-func causalPast(r *Record, b Breach) *eventSet {
+func causalPast(r *Record, b Violation) *eventSet {
 	past := &eventSet{has: make([]bool, len(r.Events)+1)}
 	past.add(b.Event)
 	order := newHostOrder(r, b.Event)
@@ -110,9 +110,9 @@ func newHostOrder(r *Record, end int) hostOrder {
 
 // An explainer builds an Explanation.
 type explainer struct {
-	record *Record
-	breach Breach
-	past   *eventSet
+	record    *Record
+	violation Violation
+	past      *eventSet
 }
 
 // root returns the event that the host was handling when event id occurred: a message
@@ -121,7 +121,7 @@ func (ex *explainer) root(id int) int {
 	for {
 		e := ex.record.Event(id)
 		switch e.Kind {
-		case Receive, Drop, Stall, Tick, Sync, Ask, Step, Crash, Start, Stop, Broken:
+		case Receive, Drop, Stall, Tick, Sync, Request, Step, Crash, Start, Stop, Broken:
 			return id
 		}
 		if e.Cause == 0 || ex.record.Event(e.Cause).Host != e.Host {
@@ -136,7 +136,7 @@ func (ex *explainer) root(id int) int {
 func (ex *explainer) selectEvents(lineLimit int) []int {
 	type weighted struct{ id, weight int }
 	var all []weighted
-	for id := 1; id <= ex.breach.Event; id++ {
+	for id := 1; id <= ex.violation.Event; id++ {
 		if w := ex.weight(ex.record.Event(id)); w > 0 {
 			all = append(all, weighted{id, w})
 		}

@@ -49,9 +49,9 @@ func (r *Record) pauses() []intervals {
 	all := make([]intervals, len(r.Hosts))
 	for i := range r.Events {
 		switch e := &r.Events[i]; {
-		case e.Kind == Say && e.About.Label == "pauses":
+		case e.Kind == Logged && e.About.Label == "pauses":
 			all[e.Host].begin(e.At, "paused", "paused")
-		case e.Kind == Say && e.About.Label == "resumes", e.Kind == Crash, e.Kind == Stop:
+		case e.Kind == Logged && e.About.Label == "resumes", e.Kind == Crash, e.Kind == Stop:
 			all[e.Host].end(e.At)
 		}
 	}
@@ -64,7 +64,7 @@ func (r *Record) gossipStates() []intervals {
 	all := make([]intervals, len(r.Hosts))
 	for i := range r.Events {
 		e := &r.Events[i]
-		if e.Kind != Say || e.About.Label == "" {
+		if e.Kind != Logged || e.About.Label == "" {
 			continue
 		}
 		name, status, _ := strings.Cut(e.About.Label, " ")

@@ -109,13 +109,13 @@ func truncate(s string, n int) string {
 // eventLabel returns the label shown above a host's lifeline for an event.
 func eventLabel(r *Record, e *Event) string {
 	switch e.Kind {
-	case Stand:
+	case Campaign:
 		return "campaigns"
 	case Vote:
 		return "votes " + strings.TrimPrefix(strings.Split(e.Text, " in term")[0], "votes for ")
 	case Lead:
 		return fmt.Sprintf("leads term %d", e.About.Term)
-	case Yield:
+	case StepDown:
 		return "steps down"
 	case Truncate:
 		return fmt.Sprintf("truncates from %d", e.About.First)

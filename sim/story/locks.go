@@ -55,9 +55,9 @@ func (t *lockTracker) observe(e *Event) {
 		if words := e.words(); len(words) > 1 && words[0] == "session" {
 			t.sessions[words[1]] = newSession(words[2:])
 		}
-	case e.Kind == Answer && !e.About.Failed:
+	case e.Kind == Response && !e.About.Failed:
 		t.onSuccess(e.At, strings.Fields(e.Text))
-	case e.Kind == Say && e.About.Label != "":
+	case e.Kind == Logged && e.About.Label != "":
 		t.releaseEnded(e.At, func(id string) bool {
 			return e.About.Label == "session "+id+" ends" || e.About.Label == t.sessions[id].node+" is critical"
 		})

@@ -141,7 +141,7 @@ func (p *picture) addCounterparts() {
 		switch e.Kind {
 		case Receive, Drop, Stall:
 			p.addMessageEnd(e)
-		case Answer:
+		case Response:
 			if a := e.About.Asked; a > 0 && (p.shown[e.ID] || p.shown[a]) {
 				p.shown[e.ID], p.shown[a] = true, true
 			}
@@ -180,13 +180,13 @@ func (p *picture) delayedByPause(e *Event) bool {
 // isRequestStep reports whether a step is a client request, which is drawn as a bar
 // instead.
 func (r *Record) isRequestStep(step *Event) bool {
-	return step.ID < len(r.Events) && r.Event(step.ID+1).Kind == Ask && r.Event(step.ID+1).Cause == step.ID
+	return step.ID < len(r.Events) && r.Event(step.ID+1).Kind == Request && r.Event(step.ID+1).Cause == step.ID
 }
 
 // hasNonGossip reports whether the diagram shows any requests or non-gossip messages.
 func (p *picture) hasNonGossip() bool {
 	return slices.ContainsFunc(p.record.Events, func(e Event) bool {
-		return p.shown[e.ID] && (e.Kind == Ask || e.Kind == Send && !e.isGossip())
+		return p.shown[e.ID] && (e.Kind == Request || e.Kind == Send && !e.isGossip())
 	})
 }
 
@@ -257,14 +257,14 @@ func (p *picture) layoutSegments() {
 func (p *picture) layoutBars() {
 	responses := map[int]*Event{}
 	for i := range p.record.Events {
-		if e := &p.record.Events[i]; e.Kind == Answer && p.shown[e.ID] && responses[e.About.Asked] == nil {
+		if e := &p.record.Events[i]; e.Kind == Response && p.shown[e.ID] && responses[e.About.Asked] == nil {
 			responses[e.About.Asked] = e
 		}
 	}
 	var ends [maxBarRows]float64
 	for i := range p.record.Events {
 		e := &p.record.Events[i]
-		if e.Kind != Ask || !p.shown[e.ID] || p.laneOf[e.Host] < 0 {
+		if e.Kind != Request || !p.shown[e.ID] || p.laneOf[e.Host] < 0 {
 			continue
 		}
 		b := bar{request: e, response: responses[e.ID]}

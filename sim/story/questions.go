@@ -37,7 +37,7 @@ func (q *quiz) observe(e *Event) {
 	if e.Kind == Step && len(e.words()) > 0 && slices.Contains(hiddenFaultVerbs, e.words()[0]) {
 		q.hiddenFault = true
 	}
-	if name, ok := strings.CutPrefix(e.About.Label, "suspects "); ok && e.Kind == Say && q.suspicions[name] == 0 {
+	if name, ok := strings.CutPrefix(e.About.Label, "suspects "); ok && e.Kind == Logged && q.suspicions[name] == 0 {
 		q.suspicions[name] = e.ID
 	}
 }
@@ -49,7 +49,7 @@ func (q *quiz) questionsAt(e *Event) []Question {
 	case q.suspicions[suspect] == e.ID:
 		list = append(list, q.canRefute(e, slices.Index(q.record.Hosts, suspect)))
 	case !q.followsBasicRaft(e):
-	case e.Kind == Ask && strings.HasPrefix(e.Text, "put "):
+	case e.Kind == Request && strings.HasPrefix(e.Text, "put "):
 		list = append(list, q.canCommit(e))
 	case e.Kind == Send && e.State.Role == Candidate && len(q.leadersWithMajority()) == 0:
 		list = append(list, q.isEntrySafe(), q.whoCanWin())

@@ -146,13 +146,13 @@ func TestIntervalsAreDrawn(t *testing.T) {
 	}
 	add(story.World, story.Step, "session ann on=a1 delay=2s")
 	add(story.World, story.Step, "session bob on=a1 delay=2s checks=none")
-	add(0, story.Answer, "acquire job for ann via n1: ok")
-	add(0, story.Answer, "acquire task for bob via n1: ok")
-	add(1, story.Say, "pauses")
+	add(0, story.Response, "acquire job for ann via n1: ok")
+	add(0, story.Response, "acquire task for bob via n1: ok")
+	add(1, story.Logged, "pauses")
 	for _, label := range []string{"suspects a1", "a1 is critical", "a1 is dead", "suspects a1", "a1 is alive"} {
-		add(0, story.Say, label)
+		add(0, story.Logged, label)
 	}
-	add(0, story.Answer, "acquire job for bob via n1: ok")
+	add(0, story.Response, "acquire job for bob via n1: ok")
 	var got []string
 	picture := story.SVG(r, nil, story.Window{To: time.Minute})
 	for _, m := range regexp.MustCompile(`<g class="caption"><text[^>]*>([^<]+)`).FindAllSubmatch(picture, -1) {

@@ -206,9 +206,9 @@ func (c *canvas) drawMarker(e *Event, lane int) {
 		c.openGroup(e, class)
 		c.printf(`<path d="M%.1f %.1fl3 5h-6z"/></g>`+"\n", x, y+5)
 		return
-	case Say:
+	case Logged:
 		c.openGroup(e, traceLineClass(e))
-	case Crash, Stop, Start, Stand, Vote, Lead, Yield, Truncate, Snapshot, Wipe:
+	case Crash, Stop, Start, Campaign, Vote, Lead, StepDown, Truncate, Snapshot, Wipe:
 		c.openGroup(e, class)
 	default:
 		return
@@ -218,7 +218,7 @@ func (c *canvas) drawMarker(e *Event, lane int) {
 		c.printf(`<path class="x" d="M%.1f %.1fl12 12m0 -12l-12 12"/>`, x-6, y-6)
 	case Stop:
 		c.printf(`<path class="x" d="M%.1f %.1fv14"/>`, x, y-7)
-	case Start, Stand:
+	case Start, Campaign:
 		c.printf(`<circle class="ring" cx="%.1f" cy="%.1f" r="4.5"/>`, x, y)
 	default:
 		c.printf(`<circle class="dot" cx="%.1f" cy="%.1f" r="4"/>`, x, y)

@@ -26,9 +26,9 @@ func eventText(r *Record, e *Event) string {
 		return fmt.Sprintf("%q to %s does not arrive: %s", messageSummary(r, r.Event(e.Cause)), r.HostName(e.Peer), e.Text)
 	case Broken:
 		return "invariant violated: " + e.Text
-	case Ask:
+	case Request:
 		return "receives request: " + e.Text
-	case Answer:
+	case Response:
 		return "responds to " + e.Text
 	}
 	return e.Text

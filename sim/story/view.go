@@ -127,7 +127,7 @@ func (p *picture) shownCauses(e *Event) []int {
 	}
 	for id := e.ID - 1; id > 0; id-- {
 		v := p.record.Event(id)
-		if v.Host == e.Host && v.Kind == Stand {
+		if v.Host == e.Host && v.Kind == Campaign {
 			break
 		}
 		if p.shown[id] && v.Host == e.Host && v.Kind == Receive && strings.HasSuffix(v.Text, " vote yes") && !slices.Contains(past, id) {

@@ -20,27 +20,27 @@ const (
 // been in the causal past had they arrived.
 func (ex *explainer) weight(e *Event) int {
 	switch {
-	case e.ID == ex.breach.Event || slices.Contains(ex.breach.Asked, e.ID):
+	case e.ID == ex.violation.Event || slices.Contains(ex.violation.Asked, e.ID):
 		return 2 * weightEssential
 	case e.Kind == Drop || e.Kind == Stall:
 		return ex.lossWeight(e)
-	case ex.breach.concernsResponse(e):
+	case ex.violation.concernsResponse(e):
 		return weightEssential
 	case !ex.past.has[e.ID]:
 		return 0
 	}
 	switch e.Kind {
-	case Ask, Answer:
+	case Request, Response:
 		return ex.requestWeight(e)
 	case Truncate, Append, Commit, Apply, Snapshot:
 		return ex.logWeight(e)
-	case Stand, Vote, Lead, Yield:
+	case Campaign, Vote, Lead, StepDown:
 		return ex.electionWeight(e)
 	case Crash, Stop, Start:
 		return ex.lifecycleWeight(e)
 	case Step:
 		return ex.stepWeight(e)
-	case Say:
+	case Logged:
 		return ex.traceLineWeight(e)
 	case Receive:
 		return ex.messageWeight(e)
@@ -49,11 +49,11 @@ func (ex *explainer) weight(e *Event) int {
 }
 
 // involved reports whether the violation concerns the host.
-func (ex *explainer) involved(host int) bool { return slices.Contains(ex.breach.Hosts, host) }
+func (ex *explainer) involved(host int) bool { return slices.Contains(ex.violation.Hosts, host) }
 
 // requestWeight returns the weight of a client request or response.
 func (ex *explainer) requestWeight(e *Event) int {
-	b := &ex.breach
+	b := &ex.violation
 	switch {
 	case slices.Contains(b.Asked, e.About.Asked):
 		return 2 * weightEssential
@@ -66,14 +66,14 @@ func (ex *explainer) requestWeight(e *Event) int {
 // concernsResponse reports whether e is a client response for a key and index involved
 // in the violation. The invariant checkers see every response immediately, so a
 // response can matter even if it is not in the causal past of any server involved.
-func (b *Breach) concernsResponse(e *Event) bool {
-	return e.Kind == Answer && slices.Contains(b.Keys, e.About.Key) && slices.Contains(b.Indexes, e.About.Last)
+func (b *Violation) concernsResponse(e *Event) bool {
+	return e.Kind == Response && slices.Contains(b.Keys, e.About.Key) && slices.Contains(b.Indexes, e.About.Last)
 }
 
 // logWeight returns the weight of a log change, based on whether it affects an index
 // involved in the violation.
 func (ex *explainer) logWeight(e *Event) int {
-	for _, i := range ex.breach.Indexes {
+	for _, i := range ex.violation.Indexes {
 		switch {
 		case e.Kind == Truncate && i >= e.About.First:
 			return weightEssential
@@ -91,14 +91,14 @@ func (ex *explainer) logWeight(e *Event) int {
 // electionWeight returns the weight of an election event, based on whether its term is
 // involved in the violation.
 func (ex *explainer) electionWeight(e *Event) int {
-	b := &ex.breach
+	b := &ex.violation
 	termInvolved := slices.Contains(b.Terms, e.About.Term)
 	switch {
 	case termInvolved && (e.Kind == Lead || ex.involved(e.Host)):
 		return weightEssential
 	case termInvolved:
 		return weightHigh
-	case len(b.Terms) > 0 && e.About.Term > slices.Max(b.Terms) || e.Kind == Stand || e.Kind == Vote:
+	case len(b.Terms) > 0 && e.About.Term > slices.Max(b.Terms) || e.Kind == Campaign || e.Kind == Vote:
 		return 0
 	case !ex.aboutRaft(), len(b.Terms) > 0: // other terms are rarely relevant
 		return weightFiller
@@ -111,7 +111,7 @@ func (ex *explainer) electionWeight(e *Event) int {
 // aboutRaft reports whether the violated invariant concerns Raft, as opposed to gossip
 // or the reconciliation of members with the catalog.
 func (ex *explainer) aboutRaft() bool {
-	return !strings.HasPrefix(ex.breach.Section, "swim") && !strings.Contains(ex.breach.Section, "reconciliation")
+	return !strings.HasPrefix(ex.violation.Section, "swim") && !strings.Contains(ex.violation.Section, "reconciliation")
 }
 
 // lifecycleWeight returns the weight of a crash, stop, or start. A host's first start
@@ -122,7 +122,7 @@ func (ex *explainer) lifecycleWeight(e *Event) int {
 		return 0
 	case ex.involved(e.Host):
 		return weightHigh + 1
-	case len(ex.breach.Terms) > 0:
+	case len(ex.violation.Terms) > 0:
 		return weightFiller
 	}
 	return weightFault
@@ -180,7 +180,7 @@ func (ex *explainer) traceLineWeight(e *Event) int {
 		}
 		return 0
 	}
-	for _, h := range ex.breach.Hosts {
+	for _, h := range ex.violation.Hosts {
 		if h != e.Host && ex.involved(e.Host) && strings.Contains(e.Text, ex.record.HostName(h)+" ") {
 			if ex.aboutRaft() {
 				return 0
@@ -195,7 +195,7 @@ func (ex *explainer) traceLineWeight(e *Event) int {
 // and only if the violation involves no log index. Other messages appear on the lines
 // of the events that they caused.
 func (ex *explainer) messageWeight(e *Event) int {
-	if e.About.Topic != "raft" || !slices.Contains(ex.breach.Terms, e.About.Term) || len(ex.breach.Indexes) > 0 {
+	if e.About.Topic != "raft" || !slices.Contains(ex.violation.Terms, e.About.Term) || len(ex.violation.Indexes) > 0 {
 		return 0
 	}
 	if strings.Contains(e.Text, " vote ") && ex.involved(e.Host) {
@@ -210,7 +210,7 @@ func (ex *explainer) lossWeight(e *Event) int {
 	if !ex.involved(e.Host) && !ex.involved(e.Peer) || !ex.past.has[e.Cause] || !ex.wasUp(e.Peer, e.ID) {
 		return 0
 	}
-	b, about := &ex.breach, e.About
+	b, about := &ex.violation, e.About
 	carries := func(i uint64) bool { return about.First <= i && i <= about.Last }
 	switch {
 	case about.Topic != "raft" || !ex.aboutRaft():

@@ -54,7 +54,7 @@ func (r *Record) timeRanges(x *Explanation, w Window) []timeRange {
 			all = append(all, moment{line.At, 1})
 		}
 	} else {
-		hasElections := slices.ContainsFunc(r.Events, func(e Event) bool { return e.Kind == Stand })
+		hasElections := slices.ContainsFunc(r.Events, func(e Event) bool { return e.Kind == Campaign })
 		for _, at := range r.catchUpTimes() {
 			// Score a catch-up like a restart; see interestScore.
 			all = append(all, moment{at, 8})
@@ -105,7 +105,7 @@ func (r *Record) interestScore(e *Event) int {
 		if e.At > time.Second {
 			return 8
 		}
-	case Stand, Truncate, Yield:
+	case Campaign, Truncate, StepDown:
 		return 7
 	case Step:
 		if e.actsOnServers() {
@@ -113,7 +113,7 @@ func (r *Record) interestScore(e *Event) int {
 		}
 	case Snapshot:
 		return 6
-	case Vote, Ask, Answer, Cut, Heal, Follow:
+	case Vote, Request, Response, Cut, Heal, Follow:
 		return 5
 	}
 	return 0
@@ -168,7 +168,7 @@ func (r *Record) limitRange(s timeRange) timeRange {
 
 // drawable reports whether a diagram can show the event.
 func (e *Event) drawable() bool {
-	return (e.Kind != Say || e.About.Label != "") && e.Kind != Apply && e.Kind != Tick && e.Kind != Follow && e.Kind != Other
+	return (e.Kind != Logged || e.About.Label != "") && e.Kind != Apply && e.Kind != Tick && e.Kind != Follow && e.Kind != Other
 }
 
 // isGossip reports whether the event concerns a gossip message. There are so many of

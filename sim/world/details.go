@@ -69,11 +69,11 @@ func (w *world) describePacket(data []byte) (string, story.About) {
 // records the response.
 func (w *world) recordRequest(target *host, text string) func(result string, failed bool) {
 	text += " via " + target.name
-	w.record.begin(w, story.Event{Host: target.num, Peer: story.World, Kind: story.Ask, Text: text})
+	w.record.begin(w, story.Event{Host: target.num, Peer: story.World, Kind: story.Request, Text: text})
 	requestID := w.record.current
 	return func(result string, failed bool) {
 		w.record.add(w, story.Event{
-			Host: target.num, Peer: story.World, Kind: story.Answer, Text: text + ": " + result,
+			Host: target.num, Peer: story.World, Kind: story.Response, Text: text + ": " + result,
 			About: story.About{Asked: requestID, Failed: failed, Label: result},
 		})
 	}

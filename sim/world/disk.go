@@ -157,7 +157,7 @@ type diskFaults struct {
 	stage          diskStage                         // the disk operation in progress
 	powerLost      bool                              // power has failed, but the process has not stopped yet
 	bitRot         *injection                        // the step that flipped a bit, or nil
-	survivors      disk.Leaves                       // which unsynced writes survive a crash
+	survivors      disk.CrashMode                    // which unsynced writes survive a crash
 	survivorsCause *injection                        // the step that set survivors, or nil
 	streams        faultStreams
 }
@@ -271,7 +271,7 @@ func (h *host) powerLost() bool { return h.faults.powerLost }
 func (h *host) loseUnsynced() {
 	h.faults.powerLost = false
 	before := h.disk.Stats()
-	h.disk.CrashLeaving(h.faults.survivors, kernel.Stream(h.world.seed, fmt.Sprintf("crash %s %d", h.name, h.generation)))
+	h.disk.CrashWith(h.faults.survivors, kernel.Stream(h.world.seed, fmt.Sprintf("crash %s %d", h.name, h.generation)))
 	after := h.disk.Stats()
 	for k, n := range map[fault.Kind]int{ // order does not matter: the counts are independent
 		fault.UnsyncedLost: after.Lost - before.Lost,
@@ -290,10 +290,10 @@ func (h *host) loseUnsynced() {
 
 // crashModes lists the values of "disk HOSTS crash=".
 var crashModes = map[string]struct {
-	survivors disk.Leaves
+	survivors disk.CrashMode
 	kind      fault.Kind
 }{
-	"lost": {disk.Nothing, fault.UnsyncedLost}, "torn": {disk.Parts, fault.UnsyncedTorn}, "kept": {disk.Everything, fault.UnsyncedKept},
+	"lost": {disk.KeepNone, fault.UnsyncedLost}, "torn": {disk.KeepTorn, fault.UnsyncedTorn}, "kept": {disk.KeepAll, fault.UnsyncedKept},
 }
 
 // setCrashMode sets which unsynced writes survive a crash. With "any", the outcome is
@@ -301,7 +301,7 @@ var crashModes = map[string]struct {
 func (h *host) setCrashMode(r *runner, mode string) error {
 	f := &h.faults
 	if mode == "any" {
-		f.survivors, f.survivorsCause = disk.Anything, nil
+		f.survivors, f.survivorsCause = disk.KeepRandom, nil
 		return nil
 	}
 	c, ok := crashModes[mode]

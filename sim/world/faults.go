@@ -23,7 +23,7 @@ type injection struct {
 
 // inject records in the ledger that a step requests a fault.
 func (w *world) inject(f fault.Kind) *injection {
-	w.ledger.Ask(f)
+	w.ledger.Expect(f)
 	return &injection{world: w, kind: f}
 }
 

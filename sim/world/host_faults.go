@@ -50,7 +50,7 @@ type hostFaults struct {
 
 // clearFaults removes all faults from a host and starts its agent.
 func (h *host) clearFaults() {
-	h.faults.survivors, h.faults.survivorsCause = disk.Anything, nil
+	h.faults.survivors, h.faults.survivorsCause = disk.KeepRandom, nil
 	h.faults.failNextSync, h.faults.crashPoints, h.faults.rates = nil, nil, [fault.LastDiskRate + 1]fault.PPM{}
 	h.storage.minSync, h.storage.jitter, h.storage.slowCause = healthySync, healthyJitter, nil
 	h.hostFaults = hostFaults{}

@@ -111,12 +111,12 @@ func (q *dnsQuery) Service(_ context.Context, _, name string) ([]catalog.Instanc
 }
 
 // ByAddress implements dns.Source. The simulator makes no reverse lookups.
-func (q *dnsQuery) ByAddress(context.Context, string, netip.Addr) (dns.Holders, error) {
-	return dns.Holders{}, nil
+func (q *dnsQuery) ByAddress(context.Context, string, netip.Addr) (dns.AddressOwners, error) {
+	return dns.AddressOwners{}, nil
 }
 
 // Query implements dns.Source. The simulator does not run prepared queries over DNS.
-func (q *dnsQuery) Query(context.Context, *rand.Rand, string, string, catalog.Asker) (*dns.QueryAnswer, error) {
+func (q *dnsQuery) Query(context.Context, *rand.Rand, string, string, catalog.QuerySource) (*dns.QueryAnswer, error) {
 	return nil, nil
 }
 

@@ -222,24 +222,24 @@ func (p *profile) isFair() bool {
 			return false
 		}
 	}
-	return (p.bandwidth == 0 || p.bandwidth >= fault.LeastBandwidth) && p.delay+p.jitter < 100*time.Millisecond
+	return (p.bandwidth == 0 || p.bandwidth >= fault.MinBandwidth) && p.delay+p.jitter < 100*time.Millisecond
 }
 
 // Calm reports whether the cluster is stable: it has a leader, and no fault has
-// occurred for check.BoundCalm.
+// occurred for check.BoundStable.
 func (w *world) Calm() bool {
 	if w.net.base.isUnreliable() {
 		w.disturbedAt = w.now
 	}
-	return w.now-w.disturbedAt > check.BoundCalm && slices.ContainsFunc(w.runningServers(), func(h *host) bool { return h.proc.server.Status().Leading })
+	return w.now-w.disturbedAt > check.BoundStable && slices.ContainsFunc(w.runningServers(), func(h *host) bool { return h.proc.server.Status().Leading })
 }
 
-// maxCalmLoss is the highest loss rate at which a network still counts as calm.
-const maxCalmLoss = fault.Million / 50
+// maxStableLoss is the highest loss rate at which a network still counts as calm.
+const maxStableLoss = fault.Million / 50
 
 // isUnreliable reports whether a link is too faulty for the guarantees that apply to a
 // calm world.
 func (p *profile) isUnreliable() bool {
 	r := &p.rates
-	return r[fault.Loss]+r[fault.Flip] > maxCalmLoss || r[fault.Burst]+r[fault.Tail]+r[fault.Garble]+r[fault.Reset] > 0
+	return r[fault.Loss]+r[fault.Flip] > maxStableLoss || r[fault.Burst]+r[fault.Tail]+r[fault.Garble]+r[fault.Reset] > 0
 }

@@ -33,8 +33,8 @@ func startClusterWithAgent(t *testing.T, extraSteps string) *runner {
 	return r
 }
 
-// setCalmFor pretends that the last fault occurred d ago.
-func (r *runner) setCalmFor(d time.Duration) { r.disturbedAt = r.now - d }
+// setStableFor pretends that the last fault occurred d ago.
+func (r *runner) setStableFor(d time.Duration) { r.disturbedAt = r.now - d }
 
 var webQuery = catalog.Query{Name: "q", Service: catalog.ServiceQuery{Service: "web"}}
 
@@ -47,20 +47,20 @@ var agentViolations = []struct {
 	{"agent and catalog agree", "catalog-register a1 stray status=passing\nwait 1s\n", func(r *runner, _ *host) { r.check.Services.Quiet() }},
 
 	{"DNS stays available", "", func(r *runner, a *host) {
-		r.setCalmFor(2 * check.BoundCalm)
+		r.setStableFor(2 * check.BoundStable)
 		r.check.Discovery.LookedUp(a, "web", r.now, check.Answer{Err: dns.ErrServerFailure})
 	}},
 	{"DNS returns every healthy instance", "wait 10s\n", func(r *runner, a *host) {
-		r.setCalmFor(2 * check.BoundCalm)
+		r.setStableFor(2 * check.BoundStable)
 		r.check.Discovery.LookedUp(a, "web", r.now, check.Answer{})
 	}},
 	{"DNS stops returning critical instances", "turn a1 web critical\nwait 10s\n", func(r *runner, a *host) {
-		r.setCalmFor(2 * check.BoundCalm)
+		r.setStableFor(2 * check.BoundStable)
 		r.check.Discovery.LookedUp(a, "web", r.now, check.Answer{Places: []dns.Place{{Node: "a1", Port: uint16(a.app("web").def.Spec.Port)}}})
 	}},
 
 	{"prepared queries stop returning critical instances", "wait 10s\n", func(r *runner, a *host) {
-		r.setCalmFor(2 * check.BoundCalm)
+		r.setStableFor(2 * check.BoundStable)
 		a.app("web").status, a.app("web").since = catalog.Critical, 0 // without the agent noticing
 		web := dns.Place{Node: "a1", Port: uint16(a.app("web").def.Spec.Port)}
 		r.check.Discovery.Executed(r.hosts[0], r.hosts[0].proc.server.View(), &webQuery, r.now+time.Hour, check.Answer{Places: []dns.Place{web}})

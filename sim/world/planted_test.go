@@ -208,8 +208,8 @@ func TestFailureReportsInvariantAndLocation(t *testing.T) {
 	if f == nil {
 		t.Fatal("two processes led in one term, but no invariant failed")
 	}
-	if rule := f.Law(); rule.Section != "raft 5.2" || rule.File != "check/leader.go" {
-		t.Errorf("Law() = %+v, want raft 5.2 in check/leader.go", rule)
+	if rule := f.Invariant(); rule.Section != "raft 5.2" || rule.File != "check/leader.go" {
+		t.Errorf("Invariant() = %+v, want raft 5.2 in check/leader.go", rule)
 	}
 	if !strings.HasPrefix(f.Where(), "check/leader.go:") {
 		t.Errorf("Where() = %s, want a line in check/leader.go", f.Where())

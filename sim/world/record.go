@@ -110,8 +110,8 @@ func currentState(h *host) story.State {
 
 // storyKinds maps host event kinds to the kinds used in the record.
 var storyKinds = [...]story.Kind{
-	scenario.Says: story.Say, scenario.Starts: story.Start, scenario.Crashes: story.Crash, scenario.Stops: story.Stop, scenario.Stands: story.Stand,
-	scenario.Votes: story.Vote, scenario.Leads: story.Lead, scenario.Yields: story.Yield, scenario.Follows: story.Follow,
+	scenario.Says: story.Logged, scenario.Starts: story.Start, scenario.Crashes: story.Crash, scenario.Stops: story.Stop, scenario.Campaigns: story.Campaign,
+	scenario.Votes: story.Vote, scenario.Leads: story.Lead, scenario.StepsDown: story.StepDown, scenario.Follows: story.Follow,
 	scenario.Truncates: story.Truncate, scenario.Appends: story.Append, scenario.Commits: story.Commit,
 	scenario.Applies: story.Apply, scenario.Snapshots: story.Snapshot,
 }
@@ -124,7 +124,7 @@ func (r *recorder) addHostEvent(h *host, ev hostEvent) {
 		if r.record.Detailed {
 			e.About = describeLine(ev.text)
 		}
-	case scenario.Stands, scenario.Votes, scenario.Leads, scenario.Yields, scenario.Follows:
+	case scenario.Campaigns, scenario.Votes, scenario.Leads, scenario.StepsDown, scenario.Follows:
 		e.About.Term = ev.n
 	case scenario.Truncates:
 		e.About.First, e.About.Last = ev.n, ev.n
@@ -215,7 +215,7 @@ func (w *world) recordStep(text string) {
 // recordOpRequest records that a client's request arrives at a server.
 func (w *world) recordOpRequest(op *history.Op, target *host) {
 	if w.record != nil {
-		op.Event = w.record.add(w, story.Event{Host: target.num, Peer: story.World, Kind: story.Ask, Text: op.Request(), About: story.About{Key: op.Key}})
+		op.Event = w.record.add(w, story.Event{Host: target.num, Peer: story.World, Kind: story.Request, Text: op.Request(), About: story.About{Key: op.Key}})
 		w.record.current = op.Event
 	}
 }
@@ -226,7 +226,7 @@ func (w *world) recordOpResponse(op *history.Op, from *host) {
 		return
 	}
 	w.record.add(w, story.Event{
-		Host: from.num, Peer: story.World, Kind: story.Answer, Text: op.String(),
+		Host: from.num, Peer: story.World, Kind: story.Response, Text: op.String(),
 		About: story.About{Key: op.Key, First: op.Index, Last: op.Index, Asked: op.Event, Failed: op.Outcome != history.Acked},
 	})
 }
@@ -238,11 +238,11 @@ func (w *world) recordQuery(target *host, name string) (recordResponse func(chec
 		return func(check.Answer) {}
 	}
 	text := "query " + name + " via " + target.name
-	requestID := w.record.add(w, story.Event{Host: target.num, Peer: story.World, Kind: story.Ask, Text: text})
+	requestID := w.record.add(w, story.Event{Host: target.num, Peer: story.World, Kind: story.Request, Text: text})
 	w.record.current = requestID
 	return func(a check.Answer) {
 		w.record.add(w, story.Event{
-			Host: target.num, Peer: story.World, Kind: story.Answer, Text: text + ": " + a.String(),
+			Host: target.num, Peer: story.World, Kind: story.Response, Text: text + ": " + a.String(),
 			About: story.About{Asked: requestID, Failed: a.Err != nil || len(a.Places) == 0},
 		})
 	}
@@ -273,7 +273,7 @@ func peerMetadata(b server.PeerBody) story.About {
 // has none.
 func ConditionFor(k story.Kind) string {
 	switch k {
-	case story.Lead, story.Vote, story.Append, story.Commit, story.Crash, story.Stop, story.Start, story.Yield, story.Truncate, story.Snapshot:
+	case story.Lead, story.Vote, story.Append, story.Commit, story.Crash, story.Stop, story.Start, story.StepDown, story.Truncate, story.Snapshot:
 		i := slices.Index(storyKinds[:], k)
 		return scenario.KindNames[i]
 	}
@@ -299,13 +299,13 @@ func ExplainRun(s *scenario.Scenario, o Options, r Result) (*story.Explanation, 
 	case r.Record == nil:
 		return Explain(s, o)
 	}
-	return story.Explain(r.Record, r.Failure.toBreach(r.Record)), r, nil
+	return story.Explain(r.Record, r.Failure.toViolation(r.Record)), r, nil
 }
 
-// toBreach converts a failure to a story.Breach, which is the input to story.Explain.
-func (f *Failure) toBreach(r *story.Record) story.Breach {
-	rule := f.Law()
-	b := story.Breach{
+// toViolation converts a failure to a story.Violation, which is the input to story.Explain.
+func (f *Failure) toViolation(r *story.Record) story.Violation {
+	rule := f.Invariant()
+	b := story.Violation{
 		Rule: f.Rule, Section: rule.Section, Says: rule.Says, Detail: f.Detail,
 		Where: "sim/" + f.Where(), Replay: f.Replay, At: f.At, Event: f.event,
 	}

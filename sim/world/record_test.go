@@ -58,8 +58,8 @@ func TestEachEventComesAfterItsCause(t *testing.T) {
 			}
 		}
 	}
-	for k := story.Step; k <= story.Answer; k++ {
-		if seen[k] == 0 && k != story.Truncate && k != story.Stop && k != story.Snapshot && k != story.Heal && k != story.Yield {
+	for k := story.Step; k <= story.Response; k++ {
+		if seen[k] == 0 && k != story.Truncate && k != story.Stop && k != story.Snapshot && k != story.Heal && k != story.StepDown {
 			t.Errorf("no event of kind %v was recorded", k)
 		}
 	}
@@ -70,7 +70,7 @@ func TestEachEventComesAfterItsCause(t *testing.T) {
 func TestResponseCausesLeadToRequest(t *testing.T) {
 	r := recordRun(t, singleWrite)
 	resp := &r.Events[len(r.Events)-1]
-	for resp.Kind != story.Answer {
+	for resp.Kind != story.Response {
 		resp = r.Event(resp.ID - 1)
 	}
 	hops := map[story.Kind]int{}
@@ -79,10 +79,10 @@ func TestResponseCausesLeadToRequest(t *testing.T) {
 		e = r.Event(e.Cause)
 		hops[e.Kind]++
 	}
-	if e.Kind != story.Step || hops[story.Ask] != 1 || hops[story.Receive] < 4 || hops[story.Sync] == 0 {
+	if e.Kind != story.Step || hops[story.Request] != 1 || hops[story.Receive] < 4 || hops[story.Sync] == 0 {
 		t.Errorf("the response's causes end at %+v after %v, want a step reached through the request", *e, hops)
 	}
-	if resp.About.Asked == 0 || r.Event(resp.About.Asked).Kind != story.Ask {
+	if resp.About.Asked == 0 || r.Event(resp.About.Asked).Kind != story.Request {
 		t.Errorf("response %+v has no request", *resp)
 	}
 }

@@ -124,8 +124,8 @@ type subject struct {
 	ops     []*history.Op
 }
 
-// Law returns the violated invariant, including where it is specified and checked.
-func (f *Failure) Law() check.Rule { return check.Named(f.Rule) }
+// Invariant returns the violated invariant, including where it is specified and checked.
+func (f *Failure) Invariant() check.Rule { return check.Named(f.Rule) }
 
 // Where returns the file and line of the checker that found the failure, such as
 // "check/leader.go:30".
@@ -134,7 +134,7 @@ func (f *Failure) Where() string { return f.where }
 // Error describes the failure in full.
 func (f *Failure) Error() string {
 	rule, hosts := f.Rule, ""
-	if s := f.Law().Section; s != "" {
+	if s := f.Invariant().Section; s != "" {
 		rule += " (" + s + ")"
 	}
 	if len(f.Hosts) > 0 {

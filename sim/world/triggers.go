@@ -29,13 +29,13 @@ func (ev hostEvent) String() string {
 		return "crashes: power failure"
 	case scenario.Stops:
 		return "stops: " + ev.text
-	case scenario.Stands:
+	case scenario.Campaigns:
 		return fmt.Sprintf("becomes a candidate in term %d", ev.n)
 	case scenario.Votes:
 		return fmt.Sprintf("votes for %s in term %d", ev.text, ev.n)
 	case scenario.Leads:
 		return fmt.Sprintf("leads term %d", ev.n)
-	case scenario.Yields:
+	case scenario.StepsDown:
 		return fmt.Sprintf("steps down as leader of term %d", ev.n)
 	case scenario.Follows:
 		return fmt.Sprintf("follows %s in term %d", ev.text, ev.n)
@@ -91,7 +91,7 @@ func (p *process) reportVotes(writes []raft.Write) {
 		}
 		switch changed := h.Vote != old.Vote || h.Term != old.Term; {
 		case changed && h.Vote == p.host.id:
-			p.host.emit(hostEvent{kind: scenario.Stands, n: uint64(h.Term)})
+			p.host.emit(hostEvent{kind: scenario.Campaigns, n: uint64(h.Term)})
 		case changed && h.Vote != "" && !h.Newcomer():
 			p.host.emit(hostEvent{kind: scenario.Votes, n: uint64(h.Term), text: string(h.Vote)})
 		}
@@ -125,7 +125,7 @@ func (p *process) reportLogChanges(writes []raft.Write) {
 func (p *process) reportRoleChange(prev, st *server.Status) {
 	newTerm := st.Term != prev.Term
 	if prev.Leading && (!st.Leading || newTerm) {
-		p.host.emit(hostEvent{kind: scenario.Yields, n: uint64(prev.Term)})
+		p.host.emit(hostEvent{kind: scenario.StepsDown, n: uint64(prev.Term)})
 	}
 	switch {
 	case st.Leading && (!prev.Leading || newTerm):
@@ -161,7 +161,7 @@ func (h *host) emit(ev hostEvent) {
 
 // A trigger is a "when" step that is waiting for its conditions.
 type trigger struct {
-	scenario.Trap
+	scenario.Trigger
 	conditionsMet int   // number of conditions met so far
 	occurrences   int   // number of times the next condition's event has occurred
 	host          *host // the host of the last event that met a condition
@@ -175,7 +175,7 @@ func (r *runner) when(st scenario.Step) error {
 		return r.scheduleStep(st)
 	}
 	inner := st.Trap.Step
-	r.triggers = append(r.triggers, &trigger{Trap: *st.Trap, do: func(source *host) {
+	r.triggers = append(r.triggers, &trigger{Trigger: *st.Trap, do: func(source *host) {
 		prevGroup := r.group
 		if r.datacenters > 0 {
 			r.group = source.group

@@ -25,7 +25,7 @@ func TestTriggers(t *testing.T) {
 		{"commit index", three + "when n3 commits 4: isolate it\nput a 1\nput b 2\nput c 3\nput d 4\nput e 5\n", `put a=1 .*\n(.*\n)*.* isolate it`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s, err := scenario.Parse("trap", c.text)
+			s, err := scenario.Parse("trigger", c.text)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -55,7 +55,7 @@ func TestInvalidTriggerIsRejected(t *testing.T) {
 		"when n1 leads and votes: crash it":         "usage: when",
 		`when n1 says "x": when n1 leads: crash it`: "a trigger cannot run when",
 	} {
-		if _, err := scenario.Parse("trap", text); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := scenario.Parse("trigger", text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: error %v, want %s", text, err, want)
 		}
 	}
@@ -95,7 +95,7 @@ func TestHostEventsDoNotAllocateWithoutListeners(t *testing.T) {
 // Using "it" outside a trigger is an error in the scenario, rather than a fault without
 // a target.
 func TestItSelectorRequiresTrigger(t *testing.T) {
-	s, err := scenario.Parse("trap", "servers 3 expect=3\ncrash it\n")
+	s, err := scenario.Parse("trigger", "servers 3 expect=3\ncrash it\n")
 	if err != nil {
 		t.Fatal(err)
 	}

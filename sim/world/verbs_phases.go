@@ -170,7 +170,7 @@ func (r *runner) progress(scenario.Step) error {
 	r.workloads().StopClients()
 	// Before the election's time limit starts, allow time for the servers to find each
 	// other's addresses.
-	r.runUntil(r.now+check.BoundFound, func() bool { r.restartQuorum(); return r.quorumHasLeader() || r.quorumKnowsAddresses() })
+	r.runUntil(r.now+check.BoundRediscovery, func() bool { r.restartQuorum(); return r.quorumHasLeader() || r.quorumKnowsAddresses() })
 	for _, stage := range []struct {
 		rule    *check.Rule
 		timeout time.Duration

@@ -92,9 +92,9 @@ func (w *world) forwardToDatacenter(op *history.Op, from *host, done func(*histo
 // simulation with one goroutine cannot wait, so the query is executed again with the
 // same random numbers after each response.
 func (p *process) runQuery(v *state.View, q *catalog.Query, rng *rand.Rand, done func(catalog.Execution)) {
-	source := catalog.Asker{Node: p.host.name}
+	source := catalog.QuerySource{Node: p.host.name}
 	if p.wan == nil {
-		done(v.Catalog.Execute(q, source, catalog.Elsewhere{}, rng))
+		done(v.Catalog.Execute(q, source, catalog.RemoteDatacenters{}, rng))
 		return
 	}
 	type remoteResult struct {
@@ -106,7 +106,7 @@ func (p *process) runQuery(v *state.View, q *catalog.Query, rng *rand.Rand, done
 	var try func()
 	try = func() {
 		missing := ""
-		e := v.Catalog.Execute(q, source, catalog.Elsewhere{
+		e := v.Catalog.Execute(q, source, catalog.RemoteDatacenters{
 			// The first name is the local datacenter.
 			Nearest: p.wan.directory.Names()[1:],
 			Ask: func(dc string, _ *catalog.Query) ([]catalog.Instance, error) {
@@ -144,7 +144,7 @@ func (m *wanMember) query(to string, q *catalog.Query, seed uint64, timeout time
 	w := m.proc.host.world
 	serve := func(at *process, reply func(any, error)) {
 		v, start := at.server.View(), w.now
-		instances := v.Catalog.Execute(q, catalog.Asker{Node: at.host.name}, catalog.Elsewhere{}, rand.New(rand.NewPCG(seed, 1))).Instances
+		instances := v.Catalog.Execute(q, catalog.QuerySource{Node: at.host.name}, catalog.RemoteDatacenters{}, rand.New(rand.NewPCG(seed, 1))).Instances
 		w.check.Discovery.Executed(at.host, v, q, start, toAnswer(instances))
 		reply(instances, nil)
 	}

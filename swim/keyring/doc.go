@@ -43,7 +43,7 @@
 // keys. The responder picks a fresh nonce for its reply, and the second request is
 // bound to that nonce, so an attacker cannot record a ring change and replay it later.
 //
-// A [History] records which keys were removed. It has the same encoding on disk and on
+// [Removals] records which keys were removed. It has the same encoding on disk and on
 // the wire:
 //
 //	version = 1 | count | for each key: digest (length and 16 bytes), changes (uvarint)

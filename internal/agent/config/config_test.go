@@ -250,7 +250,7 @@ func TestTaggedAddresses(t *testing.T) {
 	}
 }
 
-func TestRecursorHostnameStandsForAllAddressesIPv4First(t *testing.T) {
+func TestRecursorHostnameResolvesToAllAddressesIPv4First(t *testing.T) {
 	env := (&fakeMachine{}).env()
 	env.LookupHost = func(string) ([]string, error) { return []string{"2001:db8::1", "9.9.9.9", "203.0.113.1"}, nil }
 	c, _, err := Load([]string{"-dev", "-recursor=dns.example:5353", "-recursor=1.1.1.1"}, env)

@@ -13,21 +13,21 @@ import (
 
 // A member that was offline while a key was removed still has that key. To fix this,
 // after each state exchange that it initiates, a member fetches the peer's
-// keyring.History and applies the changes it missed.
+// keyring.Removals and applies the changes it missed.
 //
-// It requests the history by sending two list requests on one connection
+// It requests the removal log by sending two list requests on one connection
 // (keyring_rpc.go). The peer follows its second reply with a frame that contains the
-// history. A peer whose release has no key history replies to both requests and closes
+// removal log. A peer whose release has no key removal log replies to both requests and closes
 // the connection.
 
-// commit persists a ring and its history, then makes them current. The caller must hold
+// commit persists a ring and its removal log, then makes them current. The caller must hold
 // g.ringMu.
 //
-// The history is written first. A crash between the two writes leaves a removed key in
+// The removal log is written first. A crash between the two writes leaves a removed key in
 // the ring, but the next catchUp drops it.
-func (g *Guard) commit(next *keyring.Ring, history keyring.History) error {
-	if !history.Equal(g.history) {
-		if err := g.data.Write(g.historyFile, keyring.AppendHistory(nil, history)); err != nil {
+func (g *Guard) commit(next *keyring.Ring, removals keyring.Removals) error {
+	if !removals.Equal(g.removals) {
+		if err := g.data.Write(g.removalsFile, keyring.AppendRemovals(nil, removals)); err != nil {
 			return err
 		}
 	}
@@ -37,26 +37,26 @@ func (g *Guard) commit(next *keyring.Ring, history keyring.History) error {
 		}
 	}
 	g.ring.Store(next)
-	g.history = history
+	g.removals = removals
 	return nil
 }
 
 func (g *Guard) wasRemoved(k keyring.Key) bool {
 	g.ringMu.Lock()
 	defer g.ringMu.Unlock()
-	return g.history.Removed(k)
+	return g.removals.Removed(k)
 }
 
-// sendHistory writes the history frame, bound to the nonce of the preceding reply.
-func (g *Guard) sendHistory(c net.Conn, replyNonce keyring.Nonce) {
+// sendRemovals writes the removal log frame, bound to the nonce of the preceding reply.
+func (g *Guard) sendRemovals(c net.Conn, replyNonce keyring.Nonce) {
 	g.ringMu.Lock()
-	b := keyring.AppendHistory(nil, g.history)
+	b := keyring.AppendRemovals(nil, g.removals)
 	g.ringMu.Unlock()
 	b, _ = g.seal(keyring.Control, replyNonce, b)
 	c.Write(wire.AppendFrame(nil, b))
 }
 
-// catchUp fetches the key history from the member at to and applies the removals in it.
+// catchUp fetches the key removal log from the member at to and applies the removals in it.
 // It encrypts its requests with the primary key of ring.
 func (g *Guard) catchUp(ctx context.Context, n network.Network, to netip.AddrPort, ring *keyring.Ring) error {
 	c, err := dialGossip(ctx, n, to)
@@ -71,35 +71,35 @@ func (g *Guard) catchUp(ctx context.Context, n network.Network, to netip.AddrPor
 			return err
 		}
 	}
-	b, err := wire.ReadFrame(c, nil, keyring.MaxHistory+keyring.Overhead)
+	b, err := wire.ReadFrame(c, nil, keyring.MaxRemovalsSize+keyring.Overhead)
 	if err != nil {
 		return err
 	}
 	if b, _, err = g.openWith(ring, keyring.Control, nonce, b); err != nil {
 		return err
 	}
-	peerHistory, err := keyring.DecodeHistory(b)
+	peerRemovals, err := keyring.DecodeRemovals(b)
 	if err != nil {
 		return err
 	}
-	g.applyHistory(reply.Keys, peerHistory)
-	if g.twin != nil && g.twin.HasKeys() { // update the twin too, as Do does: the WAN pool may be unreachable
-		g.twin.applyHistory(reply.Keys, peerHistory)
+	g.applyRemovals(reply.Keys, peerRemovals)
+	if g.sibling != nil && g.sibling.HasKeys() { // update the sibling too, as Do does: the WAN pool may be unreachable
+		g.sibling.applyRemovals(reply.Keys, peerRemovals)
 	}
 	return nil
 }
 
-// applyHistory applies the changes in a peer's keys and history that g has missed.
-func (g *Guard) applyHistory(keys []keyring.Key, peerHistory keyring.History) {
+// applyRemovals applies the changes in a peer's keys and removal log that g has missed.
+func (g *Guard) applyRemovals(keys []keyring.Key, peerRemovals keyring.Removals) {
 	g.ringMu.Lock()
 	defer g.ringMu.Unlock()
 	r := g.ring.Load()
-	next, history := r.CatchUp(g.history, keys, peerHistory)
+	next, removals := r.CatchUp(g.removals, keys, peerRemovals)
 	if next != r {
 		g.spare.Store(nil) // it was derived from the old ring
 		g.log.Info("gossip: applying keyring changes that this agent missed", "label", g.label)
 	}
-	if err := g.commit(next, history); err != nil {
+	if err := g.commit(next, removals); err != nil {
 		g.log.Warn("agent: failed to save the keyring", "error", err)
 		g.ring.Store(next) // a full disk must not keep a removed key valid
 	}

@@ -34,7 +34,7 @@ type Guard struct {
 	spare atomic.Pointer[keyring.Ring]
 	// retainedSpare is a copy of spare that remains usable until retainedUntil. Agents
 	// that missed the same rotation may find each other first and discard their spares.
-	// With retainedSpare, they still switch to the configured key when a peer's history
+	// With retainedSpare, they still switch to the configured key when a peer's removal log
 	// shows that their key was removed.
 	retainedSpare *keyring.Ring
 	retainedUntil time.Time
@@ -43,7 +43,7 @@ type Guard struct {
 	// sendPlaintext is turned off on all agents, and finally acceptPlaintext.
 	sendPlaintext, acceptPlaintext bool
 	rejectPlaintext                atomic.Bool // overrides acceptPlaintext
-	twin                           *Guard      // the other pool's guard, which mirrors key changes; may be nil
+	sibling                        *Guard      // the other pool's guard, which mirrors key changes; may be nil
 	random                         entropy.Source
 	log                            *slog.Logger
 
@@ -51,11 +51,11 @@ type Guard struct {
 	recent keyring.Recent // the nonces of recent datagrams
 	drops  map[string]*dropCounter
 
-	ringMu  sync.Mutex      // held while changing the ring; guards history
-	history keyring.History // removed keys; see catchup.go
+	ringMu   sync.Mutex       // held while changing the ring; guards removals
+	removals keyring.Removals // removed keys; see catchup.go
 
-	data                  *datadir.Dir
-	ringFile, historyFile datadir.File
+	data                   *datadir.Dir
+	ringFile, removalsFile datadir.File
 }
 
 // dropCounter counts the messages dropped for one reason.
@@ -81,9 +81,9 @@ var dropReasons = []string{dropUnencrypted, dropNoKey, dropUndecryptable, dropMa
 type Encryption struct {
 	Label                          string         // pool name; messages from other pools fail to decrypt
 	Key                            keyring.Key    // if zero, use the keys in File, or do not encrypt
-	Dir                            *datadir.Dir   // holds File and HistoryFile
+	Dir                            *datadir.Dir   // holds File and RemovalsFile
 	File                           datadir.File   // stores the keys; zero means no file
-	HistoryFile                    datadir.File   // records which keys were removed
+	RemovalsFile                   datadir.File   // records which keys were removed
 	SendPlaintext, AcceptPlaintext bool           // send or accept unencrypted messages; see Guard
 	Rand                           entropy.Source // provides the nonces
 }
@@ -91,11 +91,11 @@ type Encryption struct {
 // NewGuard returns a guard for one pool.
 func NewGuard(e Encryption, log *slog.Logger) (*Guard, error) {
 	g := newGuard(e.Label, log)
-	g.data, g.ringFile, g.historyFile = e.Dir, e.File, e.HistoryFile
+	g.data, g.ringFile, g.removalsFile = e.Dir, e.File, e.RemovalsFile
 	g.sendPlaintext, g.acceptPlaintext, g.random = e.SendPlaintext, e.AcceptPlaintext, e.Rand
-	// The history contains no keys, so it is stored even if the keyring is not.
-	_, err := g.data.Load(g.historyFile, func(b []byte) (err error) {
-		g.history, err = keyring.DecodeHistory(b)
+	// The removal log contains no keys, so it is stored even if the keyring is not.
+	_, err := g.data.Load(g.removalsFile, func(b []byte) (err error) {
+		g.removals, err = keyring.DecodeRemovals(b)
 		return err
 	})
 	if err != nil {
@@ -109,20 +109,20 @@ func NewGuard(e Encryption, log *slog.Logger) (*Guard, error) {
 // what they send could never learn from each other that encryption has been turned off.
 func (g *Guard) SetRejectPlaintext(reject bool) {
 	reject = reject && !g.sendPlaintext
-	if g.rejectPlaintext.Store(reject); g.twin != nil {
-		g.twin.rejectPlaintext.Store(reject)
+	if g.rejectPlaintext.Store(reject); g.sibling != nil {
+		g.sibling.rejectPlaintext.Store(reject)
 	}
 }
 
-// NewTwin returns the guard for the agent's other pool. That pool is encrypted if g's
+// NewSibling returns the guard for the agent's other pool. That pool is encrypted if g's
 // pool is, and key changes on g also apply to it.
-func (g *Guard) NewTwin(e Encryption, log *slog.Logger) (_ *Guard, err error) {
+func (g *Guard) NewSibling(e Encryption, log *slog.Logger) (_ *Guard, err error) {
 	if r := g.ring.Load(); r != nil && (e.Key.IsZero() || g.wasRemoved(e.Key)) {
 		e.Key = r.Primary()
 	}
-	g.twin, err = NewGuard(e, log)
+	g.sibling, err = NewGuard(e, log)
 	g.SetRejectPlaintext(g.rejectPlaintext.Load())
-	return g.twin, err
+	return g.sibling, err
 }
 
 // HasKeys reports whether g has keys to encrypt gossip with.

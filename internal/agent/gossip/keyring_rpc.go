@@ -66,7 +66,7 @@ func (g *Guard) serveKeyringRPC(c net.Conn, b []byte) {
 		}
 		if round > 0 {
 			if req.Op == keyring.List {
-				g.sendHistory(c, previous)
+				g.sendRemovals(c, previous)
 			}
 			return
 		}
@@ -76,20 +76,20 @@ func (g *Guard) serveKeyringRPC(c net.Conn, b []byte) {
 	}
 }
 
-// Do applies a request to g's ring and makes the same change to the twin's ring. The
-// twin is updated here because the member that requested the change may not see this
+// Do applies a request to g's ring and makes the same change to the sibling's ring. The
+// sibling is updated here because the member that requested the change may not see this
 // server in the WAN pool.
 func (g *Guard) Do(req keyring.Request) keyring.Reply {
 	reply := g.applyRequest(req)
-	if g.twin != nil && req.Op != keyring.List && reply.Err == "" {
-		if wan := g.twin.applyRequest(req); wan.Err != "" {
+	if g.sibling != nil && req.Op != keyring.List && reply.Err == "" {
+		if wan := g.sibling.applyRequest(req); wan.Err != "" {
 			reply.Err = "changed the LAN keyring, but not the WAN keyring: " + wan.Err
 		}
 	}
 	return reply
 }
 
-// applyRequest applies a request to g's ring and keyring file, but not to the twin.
+// applyRequest applies a request to g's ring and keyring file, but not to the sibling.
 func (g *Guard) applyRequest(req keyring.Request) keyring.Reply {
 	g.ringMu.Lock()
 	defer g.ringMu.Unlock()
@@ -99,7 +99,7 @@ func (g *Guard) applyRequest(req keyring.Request) keyring.Reply {
 	}
 	next, err := r.Do(req)
 	if err == nil {
-		if err = g.commit(next, g.history.After(req)); err != nil {
+		if err = g.commit(next, g.removals.After(req)); err != nil {
 			err = fmt.Errorf("write keyring file: %w", err)
 		}
 	}

@@ -23,14 +23,14 @@ const retainedSpareTTL = 10 * time.Minute
 // If the agent was offline during a key rotation, the configured key may be the newer
 // one; see Guard.spare. A configured key that was removed is never used.
 func (g *Guard) loadRing(configured keyring.Key) error {
-	removed := g.history.Removed(configured)
+	removed := g.removals.Removed(configured)
 	r, err := g.readRing()
 	if err != nil {
 		return err
 	}
 	if r != nil {
 		if removed {
-			g.log.Warn("agent: the configured gossip key was removed from the keyring and is ignored; set encrypt to the current key", "history_file", g.data.Path(g.historyFile))
+			g.log.Warn("agent: the configured gossip key was removed from the keyring and is ignored; set encrypt to the current key", "history_file", g.data.Path(g.removalsFile))
 			configured = keyring.Key{}
 		}
 		if !configured.IsZero() && configured != r.Primary() {
@@ -52,7 +52,7 @@ func (g *Guard) loadRing(configured keyring.Key) error {
 		return nil
 	}
 	if removed {
-		return fmt.Errorf("keyring: the configured gossip key was removed with 'praetor keyring -remove', and this agent has no other key: set encrypt to the current key; if the key has been installed again, delete %s", g.data.Path(g.historyFile))
+		return fmt.Errorf("keyring: the configured gossip key was removed with 'praetor keyring -remove', and this agent has no other key: set encrypt to the current key; if the key has been installed again, delete %s", g.data.Path(g.removalsFile))
 	}
 	if r, err = keyring.New(configured); err != nil {
 		return err

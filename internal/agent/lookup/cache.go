@@ -43,9 +43,9 @@ type CacheOptions struct {
 	// ServersLostAt returns the time since which gossip has shown no live server, or
 	// the zero time.
 	ServersLostAt func() time.Time
-	// StillThere removes from a cached list of local instances those that the agent knows
+	// FilterLive removes from a cached list of local instances those that the agent knows
 	// to be gone. It may modify the list.
-	StillThere func([]catalog.Instance) []catalog.Instance
+	FilterLive func([]catalog.Instance) []catalog.Instance
 	Rand       entropy.Source
 	Log        *slog.Logger
 }

@@ -25,7 +25,7 @@ func (f finderFunc) Lookup(ctx context.Context, r Request) (Answer, error) { ret
 
 func TestRequestAndAnswerCrossTheServerPort(t *testing.T) {
 	ip, instances := netip.MustParseAddr("2001:db8::1"), testInstances()
-	asker := catalog.Asker{Node: "c 1", Addr: ip, Limit: 3, IPv6: true}
+	source := catalog.QuerySource{Node: "c 1", Addr: ip, Limit: 3, IPv6: true}
 	for _, tc := range []struct {
 		r Request
 		a Answer
@@ -38,8 +38,8 @@ func TestRequestAndAnswerCrossTheServerPort(t *testing.T) {
 		},
 		{Request{Subject: Subject{Kind: Node, Name: "n1"}, MaxStale: time.Hour}, Answer{Node: instances[0].Node, Age: time.Second}},
 		{Request{Subject: Subject{Kind: Node, Name: "none"}}, Answer{}},
-		{Request{Subject: Subject{Kind: Address, Address: ip}}, Answer{Holders: dns.Holders{Services: []string{"web"}}}},
-		{Request{Subject: Subject{Kind: Query, Name: "geo&x"}, Limit: 3, Client: asker}, Answer{Query: &dns.QueryAnswer{Service: "web"}}},
+		{Request{Subject: Subject{Kind: Address, Address: ip}}, Answer{Owners: dns.AddressOwners{Services: []string{"web"}}}},
+		{Request{Subject: Subject{Kind: Query, Name: "geo&x"}, Limit: 3, Client: source}, Answer{Query: &dns.QueryAnswer{Service: "web"}}},
 	} {
 		tc.r.Datacenter, tc.r.Token = "dc1", access.Credential{Secret: "s", Origin: "acl.tokens.dns"}
 		h := Handler(finderFunc(func(_ context.Context, got Request) (Answer, error) {

@@ -46,15 +46,15 @@ func (s *DNSSource) Node(ctx context.Context, dc, name string) (*catalog.Node, e
 }
 
 // ByAddress implements dns.Source.
-func (s *DNSSource) ByAddress(ctx context.Context, dc string, ip netip.Addr) (dns.Holders, error) {
+func (s *DNSSource) ByAddress(ctx context.Context, dc string, ip netip.Addr) (dns.AddressOwners, error) {
 	r := Request{Subject: s.subject(Address, dc, "")}
 	r.Address = ip
 	a, err := s.Finder.Lookup(ctx, r)
-	return a.Holders, err
+	return a.Owners, err
 }
 
 // Query implements dns.Source.
-func (s *DNSSource) Query(ctx context.Context, rng *rand.Rand, dc, name string, client catalog.Asker) (*dns.QueryAnswer, error) {
+func (s *DNSSource) Query(ctx context.Context, rng *rand.Rand, dc, name string, client catalog.QuerySource) (*dns.QueryAnswer, error) {
 	a, err := s.Finder.Lookup(ctx, Request{Subject: s.subject(Query, dc, name), Limit: client.Limit, Client: client, Rand: rng})
 	return a.Query, err
 }

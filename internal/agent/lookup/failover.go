@@ -29,22 +29,22 @@ const (
 
 // FailoverTargets returns the datacenters that a prepared query with that token can fail
 // over to, along with a function that queries them.
-func (s *Store) FailoverTargets(ctx context.Context, token access.Credential) catalog.Elsewhere {
+func (s *Store) FailoverTargets(ctx context.Context, token access.Credential) catalog.RemoteDatacenters {
 	return s.failoverTargets(ctx, Request{Subject: Subject{Token: token}, MaxStale: anyAge}, new(time.Duration))
 }
 
 // failoverTargets is like FailoverTargets for the lookup r. Each datacenter gets at most
 // half of the remaining time. *oldest is raised to the age of each response.
-func (s *Store) failoverTargets(ctx context.Context, r Request, oldest *time.Duration) catalog.Elsewhere {
+func (s *Store) failoverTargets(ctx context.Context, r Request, oldest *time.Duration) catalog.RemoteDatacenters {
 	nearest, incomplete := s.Others.OthersByDistance()
 	if len(nearest) == 0 {
-		return catalog.Elsewhere{Incomplete: incomplete}
+		return catalog.RemoteDatacenters{Incomplete: incomplete}
 	}
 	deadline := time.Now().Add(failoverTimeout)
 	if d, ok := ctx.Deadline(); ok && d.Before(deadline) {
 		deadline = d
 	}
-	return catalog.Elsewhere{Nearest: nearest, Incomplete: incomplete, Ask: func(dc string, q *catalog.Query) ([]catalog.Instance, error) {
+	return catalog.RemoteDatacenters{Nearest: nearest, Incomplete: incomplete, Ask: func(dc string, q *catalog.Query) ([]catalog.Instance, error) {
 		timeout := time.Until(deadline) / 2
 		failedAt, ok := s.lastTimeout.Load(dc)
 		// A penalized timeout is not recorded below, so the penalty expires and a later

@@ -51,7 +51,7 @@ func withSite(t *testing.T, test func(*testing.T, *site)) {
 				}
 				return "", true, nil
 			},
-			StillThere: func(all []catalog.Instance) []catalog.Instance {
+			FilterLive: func(all []catalog.Instance) []catalog.Instance {
 				return slices.DeleteFunc(all, func(i catalog.Instance) bool { return strings.Contains(s.gone, i.Node.Node) })
 			},
 		}), "")

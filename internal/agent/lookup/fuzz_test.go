@@ -26,6 +26,6 @@ func FuzzRemoteResponse(f *testing.F) {
 			}
 		}
 		_, _ = s.Node(t.Context(), "dc2", "n1")
-		_, _ = s.Query(t.Context(), nil, "dc2", "q", catalog.Asker{})
+		_, _ = s.Query(t.Context(), nil, "dc2", "q", catalog.QuerySource{})
 	})
 }

@@ -57,8 +57,8 @@ type Request struct {
 	// If Limit is not 0, a sample of that many instances that match Filter is enough.
 	Limit  int
 	Filter catalog.Filter
-	Client catalog.Asker // for a prepared query
-	Rand   *rand.Rand    // draws samples and orders a prepared query's instances
+	Client catalog.QuerySource // for a prepared query
+	Rand   *rand.Rand          // draws samples and orders a prepared query's instances
 
 	cacheable bool // set by the Cache
 }
@@ -72,7 +72,7 @@ type Answer struct {
 	Instances   []catalog.Instance
 	Partial     bool // whether Instances is only a sample
 	Node        *catalog.Node
-	Holders     dns.Holders
+	Owners      dns.AddressOwners
 	Query       *dns.QueryAnswer
 	Datacenters []string
 
@@ -84,7 +84,7 @@ type Answer struct {
 }
 
 func (a Answer) isEmpty() bool {
-	return a.Node == nil && len(a.allInstances())+len(a.Holders.Nodes)+len(a.Holders.Services)+len(a.Datacenters) == 0
+	return a.Node == nil && len(a.allInstances())+len(a.Owners.Nodes)+len(a.Owners.Services)+len(a.Datacenters) == 0
 }
 
 func (a Answer) allInstances() []catalog.Instance {

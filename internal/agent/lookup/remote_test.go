@@ -153,7 +153,7 @@ func TestIncompleteRemoteQueryIsNotReportedAsEmpty(t *testing.T) {
 		w.Header().Set(api.HeaderIncomplete, "true")
 		fmt.Fprint(w, `{"Nodes": []}`)
 	}))
-	if a, err := s.Query(t.Context(), nil, "dc2", "db", catalog.Asker{}); err != nil || a.Execution.Silent == 0 {
+	if a, err := s.Query(t.Context(), nil, "dc2", "db", catalog.QuerySource{}); err != nil || a.Execution.Silent == 0 {
 		t.Errorf("got %+v (error: %v), want a result with a silent datacenter", a, err)
 	}
 }

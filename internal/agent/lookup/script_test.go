@@ -52,10 +52,10 @@ func newFixture(t *testing.T) *fixture {
 	}
 	replica := apitest.NewStore()
 	store := &Store{Datacenter: "dc1", Replica: replica, Others: f}
-	elsewhere := func(ctx context.Context) catalog.Elsewhere {
+	remote := func(ctx context.Context) catalog.RemoteDatacenters {
 		return store.FailoverTargets(ctx, access.FromContext(ctx))
 	}
-	f.servers["dc1"] = api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: replica, Datacenters: f, Elsewhere: elsewhere})
+	f.servers["dc1"] = api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: replica, Datacenters: f, Elsewhere: remote})
 	f.client = api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Forward: f.servers["dc1"]})
 	port := transport.Handler(f.servers["dc1"], nil, Handler(store, "dc1", entropy.Source{}))
 	for _, finder := range []Finder{store, Client{"dc1", server{port}}} {

@@ -44,11 +44,11 @@ const (
 
 // size estimates the memory that a refers to, in bytes.
 func (a Answer) size() int {
-	n := instancesSize(a.Instances) + nodeSize(a.Node) + stringsSize(a.Holders.Services...) + stringsSize(a.Datacenters...)
+	n := instancesSize(a.Instances) + nodeSize(a.Node) + stringsSize(a.Owners.Services...) + stringsSize(a.Datacenters...)
 	for _, members := range a.subsets {
 		n += memberSize * (1 + len(members))
 	}
-	for _, node := range a.Holders.Nodes {
+	for _, node := range a.Owners.Nodes {
 		n += nodeSize(node)
 	}
 	if a.Query != nil {

@@ -94,7 +94,7 @@ func (s *Store) read(ctx context.Context, r Request) (a Answer, _ error) {
 	case r.Kind == Node && caller.May(acl.Node.Read(r.Name)):
 		a.Node, _ = cat.Node(r.Name, nil)
 	case r.Kind == Address:
-		a.Holders, err = visibleHolders(ctx, caller, cat, r.Address)
+		a.Owners, err = visibleOwners(ctx, caller, cat, r.Address)
 	case r.Kind == Service && r.Limit == 0:
 		all, _ := cat.Instances(r.Name, nil)
 		a.Instances = access.Visible(caller, all, (*acl.Caller).MayReadInstance)
@@ -118,7 +118,7 @@ func sampleVisible(caller *acl.Caller, limit int, draw func(limit int) catalog.S
 	}
 }
 
-func visibleHolders(ctx context.Context, caller *acl.Caller, cat *catalog.State, ip netip.Addr) (dns.Holders, error) {
+func visibleOwners(ctx context.Context, caller *acl.Caller, cat *catalog.State, ip netip.Addr) (dns.AddressOwners, error) {
 	h, err := dns.SnapshotSource(func() *catalog.State { return cat }, "").ByAddress(ctx, "", ip)
 	if caller == nil {
 		return h, err
@@ -130,7 +130,7 @@ func visibleHolders(ctx context.Context, caller *acl.Caller, cat *catalog.State,
 		}
 	}
 	services := slices.DeleteFunc(slices.Clone(h.Services), func(name string) bool { return !visible[name] })
-	return dns.Holders{Nodes: access.Visible(caller, h.Nodes, (*acl.Caller).MayReadNode), Services: services}, err
+	return dns.AddressOwners{Nodes: access.Visible(caller, h.Nodes, (*acl.Caller).MayReadNode), Services: services}, err
 }
 
 // execute executes a prepared query, with the query's own token if it has one.

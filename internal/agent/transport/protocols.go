@@ -117,10 +117,10 @@ func (p *protocols) drain(ctx context.Context) {
 func newProtocols(ctx context.Context, d Dialer, c trust.Credentials) *protocols {
 	framesCtx, cancel := context.WithCancel(ctx)
 	p := &protocols{credentials: c, closeFrames: cancel}
-	dial := func(ctx context.Context, protocol byte, addr string) (patientConn, error) {
+	dial := func(ctx context.Context, protocol byte, addr string) (backlogConn, error) {
 		b := p.backlogOf(addr)
 		conn, err := d.dial(ctx, protocol, addr, dialTimeout+b.remaining())
-		return patientConn{conn, b}, err
+		return backlogConn{conn, b}, err
 	}
 	newHTTP2 := func(uploads bool) *streams {
 		return newStreams(ctx, func(ctx context.Context, addr string) (net.Conn, error) {

@@ -30,14 +30,14 @@ func (b *backlog) remaining() time.Duration {
 	return max(0, time.Duration(b.until.Load())-time.Since(b.created))
 }
 
-// A patientConn is a connection whose read deadlines allow for a backlog.
-type patientConn struct {
+// A backlogConn is a connection whose read deadlines allow for a backlog.
+type backlogConn struct {
 	net.Conn
 	backlog *backlog
 }
 
 // SetReadDeadline implements net.Conn. t must not be zero.
-func (c patientConn) SetReadDeadline(t time.Time) error {
+func (c backlogConn) SetReadDeadline(t time.Time) error {
 	return c.Conn.SetReadDeadline(t.Add(c.backlog.remaining()))
 }
 
@@ -45,7 +45,7 @@ func (c patientConn) SetReadDeadline(t time.Time) error {
 // would wait for the reply to a PING, but on a slow link that reply queues behind data.
 // Any byte proves as much.
 type liveConn struct {
-	patientConn
+	backlogConn
 	uploads bool // it carries only uploads, whose pace shows in the server's window updates
 }
 

@@ -17,24 +17,24 @@ import (
 //
 // Left to itself, http.Transport dials once for every request that finds no connection,
 // which after a failover is every blocking query. Here a request may not dial. All such
-// requests wait for one greeting, which may. Its response also proves that the server has
+// requests wait for one preflight, which may. Its response also proves that the server has
 // admitted the connection and announced how many streams it allows.
 type streams struct {
 	ctx context.Context // cancels greetings
 	*http.Transport
 
 	mu        sync.Mutex
-	greetings map[string]*greeting // in progress, by server address
+	greetings map[string]*preflight // in progress, by server address
 }
 
-// A greeting is the request "OPTIONS *", to which net/http responds by itself.
-type greeting struct {
+// A preflight is the request "OPTIONS *", to which net/http responds by itself.
+type preflight struct {
 	done chan struct{}
 	err  error // valid once done is closed
 }
 
-// greetingKey marks the context of a greeting.
-type greetingKey struct{}
+// preflightKey marks the context of a preflight.
+type preflightKey struct{}
 
 var errNotConnected = errors.New("no connection has a free stream")
 
@@ -49,7 +49,7 @@ const (
 func newStreams(ctx context.Context, dial func(ctx context.Context, addr string) (net.Conn, error)) *streams {
 	var http2 http.Protocols
 	http2.SetUnencryptedHTTP2(true)
-	return &streams{ctx: ctx, greetings: map[string]*greeting{}, Transport: &http.Transport{
+	return &streams{ctx: ctx, greetings: map[string]*preflight{}, Transport: &http.Transport{
 		Protocols:          &http2,
 		DisableCompression: true, // only the original client may request it
 		HTTP2: &http.HTTP2Config{
@@ -57,7 +57,7 @@ func newStreams(ctx context.Context, dial func(ctx context.Context, addr string)
 			MaxReceiveBufferPerStream: maxUnread, MaxReadFrameSize: maxFrameSize,
 		},
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
-			if ctx.Value(greetingKey{}) == nil {
+			if ctx.Value(preflightKey{}) == nil {
 				return nil, errNotConnected
 			}
 			return dial(ctx, addr)
@@ -88,14 +88,14 @@ func (s *streams) RoundTrip(req *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// connect waits for a greeting to the server, and starts one if none is in progress.
+// connect waits for a preflight to the server, and starts one if none is in progress.
 func (s *streams) connect(ctx context.Context, addr string) error {
 	s.mu.Lock()
 	g := s.greetings[addr]
 	if g == nil {
-		g = &greeting{done: make(chan struct{})}
+		g = &preflight{done: make(chan struct{})}
 		s.greetings[addr] = g
-		go s.greet(g, addr)
+		go s.sendPreflight(g, addr)
 	}
 	s.mu.Unlock()
 	select {
@@ -106,9 +106,9 @@ func (s *streams) connect(ctx context.Context, addr string) error {
 	}
 }
 
-func (s *streams) greet(g *greeting, addr string) {
+func (s *streams) sendPreflight(g *preflight, addr string) {
 	req := &http.Request{Method: http.MethodOptions, URL: &url.URL{Scheme: "http", Host: addr, Path: "*"}, Header: http.Header{}}
-	resp, err := s.Transport.RoundTrip(req.WithContext(context.WithValue(s.ctx, greetingKey{}, true)))
+	resp, err := s.Transport.RoundTrip(req.WithContext(context.WithValue(s.ctx, preflightKey{}, true)))
 	if g.err = err; err == nil {
 		resp.Body.Close()
 	}

@@ -55,22 +55,22 @@ func TestAgentHandshakesQueueWithoutDelayingServers(t *testing.T) {
 	}
 }
 
-// deafConn never reads.
-type deafConn struct {
+// nonReadingConn never reads.
+type nonReadingConn struct {
 	net.Conn
 	done <-chan struct{}
 }
 
-func (c deafConn) Read([]byte) (int, error) { <-c.done; return 0, net.ErrClosed }
+func (c nonReadingConn) Read([]byte) (int, error) { <-c.done; return 0, net.ErrClosed }
 
 func TestStalledHandshakesHoldNoSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, dial := newPacedPolicy(t)
 		for range cap(p.agentHandshakes.Slots) {
 			dial(agentIP).Write([]byte{startTLS})
-			deaf := deafConn{dial(agentIP), t.Context().Done()}
-			deaf.Write([]byte{startTLS})
-			go tls.Client(deaf, &tls.Config{InsecureSkipVerify: true}).Handshake()
+			nonReading := nonReadingConn{dial(agentIP), t.Context().Done()}
+			nonReading.Write([]byte{startTLS})
+			go tls.Client(nonReading, &tls.Config{InsecureSkipVerify: true}).Handshake()
 		}
 		if synctest.Wait(); len(p.agentHandshakes.Slots) > 0 {
 			t.Errorf("stalled callers hold %d slots, want none", len(p.agentHandshakes.Slots))

@@ -27,6 +27,6 @@
 //     has no leader, and another server has responded recently.
 //   - After a server rejects a request because it has no leader, the request is sent
 //     only to a server that has reported a leader since then.
-//   - Retry budgets count from the start of the current trouble, not from the arrival of
+//   - Retry budgets count from the start of the current outage, not from the arrival of
 //     the request. A blocking query survives any number of failures, one at a time.
 package forward

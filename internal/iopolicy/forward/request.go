@@ -28,10 +28,10 @@ const (
 	recentElectionWindow   = 15 * time.Second       // outlasts any connection to a dead server
 	leaderPropagationDelay = 250 * time.Millisecond // time for all servers to learn of a new leader
 
-	// An attempt that lasts settleTime has ended the previous trouble; see Request.restart.
+	// An attempt that lasts settleTime has ended the previous outage; see Request.restart.
 	settleTime  = time.Second
 	maxRestarts = 4 // per request, not counting those within the wait time of a blocking query
-	maxLosses   = 6 // per trouble, in case the read itself is what breaks the attempts
+	maxLosses   = 6 // per outage, in case the read itself is what breaks the attempts
 )
 
 // Options describes a request.
@@ -39,7 +39,7 @@ type Options struct {
 	Read       bool          // the request has no side effects and may be resent
 	Stream     bool          // the body can be sent only once
 	Redial     bool          // also wait up to LeaderWait while no server is reachable
-	LeaderWait time.Duration // how long one trouble may last, such as the lack of a leader
+	LeaderWait time.Duration // how long one outage may last, such as the lack of a leader
 	Wait       time.Duration // wait time of a blocking query; otherwise 0
 	Timeout    time.Duration // total for all attempts, in addition to Wait; 0 means none
 }
@@ -90,12 +90,12 @@ type Request struct {
 
 	server *member       // target of the current attempt, or nil
 	sentAt time.Duration // when that attempt started
-	trouble
+	outage
 }
 
-// A trouble is one period in which a request seeks a working server. It holds all retry
+// An outage is one period in which a request seeks a working server. It holds all retry
 // budgets, so a blocking query meets each failure as well prepared as a new request.
-type trouble struct {
+type outage struct {
 	began  time.Duration
 	tried  []*member // servers tried in this round
 	losses int
@@ -108,7 +108,7 @@ type trouble struct {
 // NewRequest returns a request to a server of the pool. A Tick starts it.
 func (p *Pool) NewRequest(now time.Duration, o Options) Request {
 	deadline := optionalTime{now + o.Timeout + o.Wait, o.Timeout > 0}
-	return Request{pool: p, opts: o, deadline: deadline, waitEnds: now + o.Wait, trouble: trouble{began: now}}
+	return Request{pool: p, opts: o, deadline: deadline, waitEnds: now + o.Wait, outage: outage{began: now}}
 }
 
 // Step advances the request.
@@ -135,12 +135,12 @@ func (r *Request) RestartTimeout(now time.Duration) {
 
 func (r *Request) expired(now time.Duration) bool { return r.deadline.set && now >= r.deadline.at }
 
-// mayWait reports whether the current trouble has time left.
+// mayWait reports whether the current outage has time left.
 func (r *Request) mayWait(now time.Duration) bool {
 	return now < r.began+r.opts.LeaderWait && !r.expired(now)
 }
 
-// restart begins a new trouble, unless the request has had too many. It reports whether
+// restart begins a new outage, unless the request has had too many. It reports whether
 // it did.
 func (r *Request) restart(now time.Duration) bool {
 	if now >= r.waitEnds {
@@ -149,7 +149,7 @@ func (r *Request) restart(now time.Duration) bool {
 		}
 		r.restarts++
 	}
-	r.trouble = trouble{began: now}
+	r.outage = outage{began: now}
 	return true
 }
 
@@ -184,9 +184,9 @@ func (r *Request) endAttempt(now time.Duration, event Event, e *Effects) {
 			e.Fail = Overloaded
 			return
 		}
-		// The pause doubles the age of the trouble, so requests that began at different
+		// The pause doubles the age of the outage, so requests that began at different
 		// times drift apart.
-		r.trouble = trouble{began: r.began, losses: r.losses}
+		r.outage = outage{began: r.began, losses: r.losses}
 		e.Wake = now + min(max(now-r.began, checkInterval), maxBackoff)
 	case Canceled:
 		if m.probeOverdue(now) {

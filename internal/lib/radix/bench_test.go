@@ -79,9 +79,9 @@ func BenchmarkScan1000(b *testing.B) {
 	}
 }
 
-// BenchmarkWriteBesideWaiters writes a key next to waiters on unrelated keys, which
+// BenchmarkWriteWithWaiters writes a key next to waiters on unrelated keys, which
 // should add no cost.
-func BenchmarkWriteBesideWaiters(b *testing.B) {
+func BenchmarkWriteWithWaiters(b *testing.B) {
 	for _, waiters := range []int{0, 10_000} {
 		b.Run(fmt.Sprint(waiters), func(b *testing.B) {
 			tree := buildTree(randomKeys(10_000), 64)

@@ -75,7 +75,7 @@ func Small(out io.Writer, args []string) error {
 	return c.playFile(file)
 }
 
-func (c *command) printViolation(v *story.Breach) {
+func (c *command) printViolation(v *story.Violation) {
 	if v.Section == "" { // not one of Raft's invariants
 		fmt.Fprintf(c.out, "\nFAILED at %.6fs. %s\nfound: %s\n", v.At.Seconds(), v.Says, v.Detail)
 		return

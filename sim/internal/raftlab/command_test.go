@@ -46,17 +46,17 @@ func TestInvalidArgumentsAreRejected(t *testing.T) {
 	}
 }
 
-// deaf is the small Raft, but it ignores all messages after its first restart.
-type deaf struct {
+// unresponsive is the small Raft, but it ignores all messages after its first restart.
+type unresponsive struct {
 	smallraft.Node
 	restarted bool
 }
 
-func newDeaf(id, size int, host smallraft.Host) smallraft.Node {
-	return deaf{smallraft.New(id, size, host), host.Load() != nil}
+func newUnresponsive(id, size int, host smallraft.Host) smallraft.Node {
+	return unresponsive{smallraft.New(id, size, host), host.Load() != nil}
 }
 
-func (d deaf) Receive(from int, message any) {
+func (d unresponsive) Receive(from int, message any) {
 	if !d.restarted {
 		d.Node.Receive(from, message)
 	}
@@ -74,7 +74,7 @@ func TestShrinkKeepsOnlyWhatAFairFailureNeeds(t *testing.T) {
 		heal
 		put b 2
 		expect agreement`)}
-	got := shrink(r, newDeaf, r.violation(newDeaf))
+	got := shrink(r, newUnresponsive, r.violation(newUnresponsive))
 	var verbs []string
 	for _, st := range got.scenario.Steps {
 		verbs = append(verbs, st.Verb)

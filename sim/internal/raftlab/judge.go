@@ -94,7 +94,7 @@ func (c *command) testStage(s stage, seeds int, dir string) error {
 }
 
 // report shrinks a failing run, explains it, and saves its scenario and diagrams.
-func (c *command) report(r run, v *story.Breach, dir string) error {
+func (c *command) report(r run, v *story.Violation, dir string) error {
 	steps := len(r.scenario.Steps)
 	r = shrink(r, c.newNode, v)
 	var trace strings.Builder

@@ -15,7 +15,7 @@ import (
 const retrySeeds = 8
 
 // shrink removes steps from a failing run for as long as it fails in the same way.
-func shrink(r run, newNode smallsim.Constructor, want *story.Breach) run {
+func shrink(r run, newNode smallsim.Constructor, want *story.Violation) run {
 	for chunk := len(r.scenario.Steps) / 2; chunk >= 1; {
 		before := len(r.scenario.Steps)
 		for end := before; end > 1; end -= chunk { // step 0 starts the servers
@@ -33,7 +33,7 @@ func shrink(r run, newNode smallsim.Constructor, want *story.Breach) run {
 
 // reproduce looks for a seed with which s violates the same invariant or misses the same
 // expectation, starting with the given seed.
-func reproduce(s *scenario.Scenario, seed uint64, newNode smallsim.Constructor, want *story.Breach) (run, bool) {
+func reproduce(s *scenario.Scenario, seed uint64, newNode smallsim.Constructor, want *story.Violation) (run, bool) {
 	for i := range uint64(retrySeeds + 1) {
 		r := run{s, seed + i}
 		if v := r.violation(newNode); v != nil && v.Rule == want.Rule && v.Where == want.Where {

@@ -114,7 +114,7 @@ func runs(from, n int, scenarioFor func(seed int) *scenario.Scenario) iter.Seq[r
 }
 
 // violation plays one of the judge's own scenarios, and returns what went wrong or nil.
-func (r run) violation(newNode smallsim.Constructor) *story.Breach {
+func (r run) violation(newNode smallsim.Constructor) *story.Violation {
 	result, err := smallsim.Run(r.scenario, smallsim.Options{New: newNode, Seed: r.seed})
 	if err != nil {
 		panic(err) // the judge's own scenarios are tested

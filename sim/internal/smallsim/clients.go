@@ -25,13 +25,13 @@ type clients struct {
 
 // A request is a client's put or get. Both go through the log (raft 8).
 type request struct {
-	command string    // unique, such as "put a=1 #3"
-	text    string    // such as "put a=1"
-	value   string    // to write; once a get has finished, what it read
-	op      linear.Op // for the linearizability checker
-	quiet   bool      // from a background client, so traced only in a verbose run
-	asked   int       // ID of the Ask event
-	via     *server   // the last server that accepted the command
+	command   string    // unique, such as "put a=1 #3"
+	text      string    // such as "put a=1"
+	value     string    // to write; once a get has finished, what it read
+	op        linear.Op // for the linearizability checker
+	quiet     bool      // from a background client, so traced only in a verbose run
+	requestID int       // ID of the Request event
+	via       *server   // the last server that accepted the command
 
 	accepted, applied int                  // how often; see validity
 	finish            func(outcome string) // nil once the request has finished
@@ -221,7 +221,7 @@ func (w *world) startClient(think time.Duration) {
 
 // unmet reports that a step did not have the expected result.
 func (w *world) unmet(st step, found string) {
-	b := story.Breach{Where: st.Text, Detail: fmt.Sprintf("line %d, %q: %s", st.Line, st.Text, found)}
+	b := story.Violation{Where: st.Text, Detail: fmt.Sprintf("line %d, %q: %s", st.Line, st.Text, found)}
 	for i := range w.servers {
 		b.Hosts = append(b.Hosts, i)
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // An invariant is a property that no correct implementation violates.
-type invariant struct{ name, section, says string }
+type invariant struct{ name, section, guarantee string }
 
 var (
 	electionSafety = invariant{"election safety", "raft 5.2",
@@ -32,10 +32,10 @@ var (
 
 // A checker holds what the invariants remember.
 type checker struct {
-	leaders    map[int]*server // by term
-	applied    []application   // the first application of each position in the log
-	overlooked []string
-	violation  *story.Breach // the first one
+	leaders   map[int]*server // by term
+	applied   []application   // the first application of each position in the log
+	disabled  []string
+	violation *story.Violation // the first one
 }
 
 type application struct {
@@ -44,11 +44,11 @@ type application struct {
 }
 
 // violate ends the run, unless the invariant is overlooked.
-func (w *world) violate(inv invariant, b story.Breach) {
-	if w.checker.violation != nil || slices.Contains(w.checker.overlooked, inv.name) {
+func (w *world) violate(inv invariant, b story.Violation) {
+	if w.checker.violation != nil || slices.Contains(w.checker.disabled, inv.name) {
 		return
 	}
-	b.Rule, b.Section, b.Says, b.At = inv.name, inv.section, inv.says, w.now
+	b.Rule, b.Section, b.Says, b.At = inv.name, inv.section, inv.guarantee, w.now
 	b.Event = w.record(story.Event{Host: story.World, Peer: story.World, Kind: story.Broken, Text: inv.name}).ID
 	w.checker.violation = &b
 }
@@ -56,7 +56,7 @@ func (w *world) violate(inv invariant, b story.Breach) {
 // checkElection is called when s becomes leader.
 func (w *world) checkElection(s *server, term int) {
 	if other := w.checker.leaders[term]; other != nil && other != s {
-		w.violate(electionSafety, story.Breach{
+		w.violate(electionSafety, story.Violation{
 			Hosts: []int{other.id - 1, s.id - 1}, Terms: []uint64{uint64(term)},
 			Detail: fmt.Sprintf("%s and %s were both elected in term %d", other.name, s.name, term),
 		})
@@ -67,7 +67,7 @@ func (w *world) checkElection(s *server, term int) {
 // checkApply is called when s applies its nth command since it started. r is the
 // command's request, or nil if no client sent it.
 func (w *world) checkApply(s *server, n int, command string, r *request) {
-	b := story.Breach{Hosts: []int{s.id - 1}, Indexes: []uint64{uint64(n)}}
+	b := story.Violation{Hosts: []int{s.id - 1}, Indexes: []uint64{uint64(n)}}
 	if n <= len(w.checker.applied) {
 		if first := w.checker.applied[n-1]; first.command != command {
 			b.Hosts = append(b.Hosts, first.by.id-1)
@@ -95,7 +95,7 @@ func (w *world) checkHistory() {
 		}
 	}
 	if v := linear.Check(history); v != nil {
-		w.violate(linearizability, story.Breach{Keys: []string{v.Key}, Detail: strings.TrimSpace(v.String())})
+		w.violate(linearizability, story.Violation{Keys: []string{v.Key}, Detail: strings.TrimSpace(v.String())})
 	}
 }
 

@@ -21,14 +21,14 @@ const maxEffects = 1_000_000
 
 // A server is a simulated machine. It outlives the processes that run on it.
 type server struct {
-	world  *world
-	id     int
-	name   string
-	rand   *rand.Rand
-	clock  clock
-	disk   any
-	doomed bool     // the power will fail during one of the next calls of Save
-	proc   *process // nil while the machine is down
+	world        *world
+	id           int
+	name         string
+	rand         *rand.Rand
+	clock        clock
+	disk         any
+	crashPending bool     // the power will fail during one of the next calls of Save
+	proc         *process // nil while the machine is down
 }
 
 // A clock runs at a multiple of the speed of virtual time.
@@ -96,7 +96,7 @@ func (s *server) crash(text string) {
 		return
 	}
 	s.proc = nil
-	s.world.tell(s, story.Crash, story.About{}, "crash: %s", text)
+	s.world.traceEvent(s, story.Crash, story.About{}, "crash: %s", text)
 	s.world.notify(s, scenario.Crashes)
 }
 
@@ -117,7 +117,7 @@ func (p *process) call(method func()) {
 	}
 	role, term, panicked := p.protect(method)
 	if panicked != "" {
-		p.world.violate(noPanic, story.Breach{Hosts: []int{p.id - 1}, Detail: panicked})
+		p.world.violate(noPanic, story.Violation{Hosts: []int{p.id - 1}, Detail: panicked})
 		return
 	}
 	if !p.lostPower {
@@ -156,13 +156,13 @@ func (p *process) observe(role smallraft.Role, term int) {
 	switch {
 	case role == oldRole && term == oldTerm:
 	case role == smallraft.Leader:
-		w.tell(p.server, story.Lead, about, "becomes leader in term %d", term)
+		w.traceEvent(p.server, story.Lead, about, "becomes leader in term %d", term)
 		w.checkElection(p.server, term)
 		w.notify(p.server, scenario.Leads)
 	case role == smallraft.Candidate:
-		w.tell(p.server, story.Stand, about, "becomes candidate in term %d", term)
+		w.traceEvent(p.server, story.Campaign, about, "becomes candidate in term %d", term)
 	case oldRole == smallraft.Leader:
-		w.tell(p.server, story.Yield, about, "steps down in term %d", term)
+		w.traceEvent(p.server, story.StepDown, about, "steps down in term %d", term)
 	default:
 		w.detail(p.server, story.Follow, about, "is a follower in term %d", term)
 	}
@@ -198,8 +198,8 @@ func (p *process) Send(to int, message any) {
 // Save implements smallraft.Host.
 func (p *process) Save(state any) {
 	// A crash matters most between telling the world something and saving it.
-	if p.doomed && (p.sent || p.rand.IntN(2) == 0) {
-		p.doomed, p.lostPower = false, true
+	if p.crashPending && (p.sent || p.rand.IntN(2) == 0) {
+		p.crashPending, p.lostPower = false, true
 	}
 	if p.lostPower {
 		return
@@ -218,6 +218,6 @@ func (p *process) Apply(command string) { p.later(func() { p.world.apply(p, comm
 // Logf implements smallraft.Host.
 func (p *process) Logf(format string, args ...any) {
 	if p.world.tracing() && !p.lostPower { // at once, in case a panic follows
-		p.world.tell(p.server, story.Say, story.About{}, "%s", strings.TrimSpace(fmt.Sprintf(format, args...)))
+		p.world.traceEvent(p.server, story.Logged, story.About{}, "%s", strings.TrimSpace(fmt.Sprintf(format, args...)))
 	}
 }

@@ -59,7 +59,7 @@ func init() { // a plain initializer would refer to itself through nextStep
 		"crash":   {"", each(func(s *server, _ step) { s.crash("power fails") })},
 		"restart": {"", each(func(s *server, _ step) { s.start() })},
 		"bounce":  {"", each(func(s *server, _ step) { s.crash("power fails"); s.start() })},
-		"doom":    {"at", each(func(s *server, _ step) { s.doomed = true })},
+		"doom":    {"at", each(func(s *server, _ step) { s.crashPending = true })},
 		"wipe":    {"", each((*server).wipe)},
 		"clock": {"drift", each(func(s *server, st step) {
 			s.clock.setSpeed(s.world.now, 1+float64(atoi(st.Named["drift"]))/1e6)
@@ -72,7 +72,7 @@ func init() { // a plain initializer would refer to itself through nextStep
 		"wait":     {"", func(w *world, st step) { w.after(parseDuration(st.Args[0]), w.nextStep) }},
 		"expect":   {"within for", (*world).expectStep},
 		"when":     {"", (*world).whenStep},
-		"overlook": {"", func(w *world, st step) { w.checker.overlooked = append(w.checker.overlooked, st.words()) }},
+		"overlook": {"", func(w *world, st step) { w.checker.disabled = append(w.checker.disabled, st.words()) }},
 	}
 }
 
@@ -134,7 +134,7 @@ func (st step) validate() error {
 	return nil
 }
 
-func validateTrigger(t *scenario.Trap) error {
+func validateTrigger(t *scenario.Trigger) error {
 	events := []scenario.Kind{scenario.Starts, scenario.Crashes, scenario.Leads, scenario.Applies}
 	if c := t.Conditions; len(c) != 1 || !slices.Contains(events, c[0].Kind) || c[0].Min > 0 || t.Step.Verb == "servers" {
 		return errors.New("a trigger here has one condition: HOST|any starts|crashes|leads|applies [#N]")
@@ -269,7 +269,7 @@ func (w *world) recoverStep(step) {
 	w.script.triggers, w.network.quality = nil, healthy
 	w.setLinks(w.servers, w.servers, open, true)
 	for _, s := range w.servers {
-		s.doomed = false
+		s.crashPending = false
 		s.clock.setSpeed(w.now, 1)
 		s.start()
 	}

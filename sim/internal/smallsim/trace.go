@@ -73,8 +73,8 @@ func eventOn(s *server, kind story.Kind, about story.About, text string) story.E
 	return story.Event{Host: s.id - 1, Peer: story.World, Kind: kind, About: about, Text: text}
 }
 
-// tell records and prints an event on a server.
-func (w *world) tell(s *server, kind story.Kind, about story.About, format string, args ...any) {
+// traceEvent records and prints an event on a server.
+func (w *world) traceEvent(s *server, kind story.Kind, about story.About, format string, args ...any) {
 	if w.tracing() {
 		w.record(eventOn(s, kind, about, fmt.Sprintf(format, args...)))
 		w.print(s.name, format, args...)
@@ -84,7 +84,7 @@ func (w *world) tell(s *server, kind story.Kind, about story.About, format strin
 // detail is like tell, but prints the event only in a verbose run.
 func (w *world) detail(s *server, kind story.Kind, about story.About, format string, args ...any) {
 	if w.Verbose {
-		w.tell(s, kind, about, format, args...)
+		w.traceEvent(s, kind, about, format, args...)
 	} else if w.Record {
 		w.record(eventOn(s, kind, about, fmt.Sprintf(format, args...)))
 	}
@@ -118,9 +118,9 @@ func (w *world) traceStart(s *server) {
 	switch {
 	case !w.tracing():
 	case s.disk != nil:
-		w.tell(s, story.Start, story.About{}, "start: the disk has %d bytes", size(reflect.ValueOf(s.disk)))
+		w.traceEvent(s, story.Start, story.About{}, "start: the disk has %d bytes", size(reflect.ValueOf(s.disk)))
 	case w.now > 0:
-		w.tell(s, story.Start, story.About{}, "start: the disk is empty")
+		w.traceEvent(s, story.Start, story.About{}, "start: the disk is empty")
 	default:
 		w.detail(s, story.Start, story.About{}, "start: the disk is empty")
 	}
@@ -189,7 +189,7 @@ func (w *world) traceSave(s *server, state any) {
 
 func (w *world) traceApply(s *server, n int, command string, quiet bool) {
 	w.trace.applies++
-	show := w.tell
+	show := w.traceEvent
 	if quiet {
 		show = w.detail
 	}
@@ -201,8 +201,8 @@ func (w *world) traceRequest(r *request) {
 		return
 	}
 	text := r.text + " via " + r.via.name
-	if r.asked == 0 {
-		r.asked = w.record(eventOn(r.via, story.Ask, story.About{Key: r.op.Key}, text)).ID
+	if r.requestID == 0 {
+		r.requestID = w.record(eventOn(r.via, story.Request, story.About{Key: r.op.Key}, text)).ID
 	}
 	if r.accepted > 0 && (!r.quiet || w.Verbose) {
 		w.print(r.via.name, "accepts %s", r.command)
@@ -217,8 +217,8 @@ func (w *world) traceResponse(r *request, outcome, response string) {
 	if r.via != nil {
 		text = r.text + " via " + r.via.name + ": " + response
 	}
-	if r.asked != 0 {
-		w.record(eventOn(r.via, story.Answer, story.About{Key: r.op.Key, Asked: r.asked, Last: r.op.Index, Failed: outcome != "ok"}, text))
+	if r.requestID != 0 {
+		w.record(eventOn(r.via, story.Response, story.About{Key: r.op.Key, Asked: r.requestID, Last: r.op.Index, Failed: outcome != "ok"}, text))
 	}
 	if !r.quiet || w.Verbose {
 		w.print("client", "%s", text)
@@ -253,7 +253,7 @@ func (w *world) traceLog(s *server) {
 	l.traced = slices.Clone(l.terms)
 	about := story.About{Term: uint64(s.proc.term), First: uint64(kept + 1), Last: uint64(len(l.terms))}
 	if truncated {
-		w.tell(s, story.Truncate, about, "drops its entries from index %d on", kept+1)
+		w.traceEvent(s, story.Truncate, about, "drops its entries from index %d on", kept+1)
 	}
 	if kept < len(l.terms) {
 		w.detail(s, story.Append, about, "has entries up to index %d", len(l.terms))

@@ -41,7 +41,7 @@ type Options struct {
 
 // A Result is the outcome of a run.
 type Result struct {
-	Violation *story.Breach // nil if the run passed
+	Violation *story.Violation // nil if the run passed
 	Record    *story.Record
 	Took      time.Duration // in virtual time
 }

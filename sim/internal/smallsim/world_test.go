@@ -11,36 +11,36 @@ import (
 	"praetor/sim/scenario"
 )
 
-// A loner is a broken Node: it leads a term of its own and passes every command to
+// A soloLeader is a broken Node: it leads a term of its own and passes every command to
 // propose without asking anybody.
-type loner struct {
+type soloLeader struct {
 	term    int
 	propose func(command string) bool
 }
 
-func (loner) Tick()                           {}
-func (loner) Receive(int, any)                {}
-func (l loner) Propose(command string) bool   { return l.propose(command) }
-func (l loner) Status() (smallraft.Role, int) { return smallraft.Leader, l.term }
+func (soloLeader) Tick()                           {}
+func (soloLeader) Receive(int, any)                {}
+func (l soloLeader) Propose(command string) bool   { return l.propose(command) }
+func (l soloLeader) Status() (smallraft.Role, int) { return smallraft.Leader, l.term }
 
 // nodes are the implementations that a script can choose with node=NAME.
 var nodes = map[string]Constructor{
 	"":          smallraft.New,
-	"same-term": func(int, int, smallraft.Host) smallraft.Node { return loner{term: 1} },
+	"same-term": func(int, int, smallraft.Host) smallraft.Node { return soloLeader{term: 1} },
 	"alone": func(id, _ int, h smallraft.Host) smallraft.Node {
-		return loner{id, func(c string) bool { h.Logf("got %s\n", c); h.Apply(c); return true }}
+		return soloLeader{id, func(c string) bool { h.Logf("got %s\n", c); h.Apply(c); return true }}
 	},
 	"twice": func(id, _ int, h smallraft.Host) smallraft.Node {
-		return loner{id, func(c string) bool { h.Apply(c); h.Apply(c); return true }}
+		return soloLeader{id, func(c string) bool { h.Apply(c); h.Apply(c); return true }}
 	},
 	"invents": func(id, _ int, h smallraft.Host) smallraft.Node {
-		return loner{id, func(string) bool { h.Apply("noop"); return true }}
+		return soloLeader{id, func(string) bool { h.Apply("noop"); return true }}
 	},
 	"bad-address": func(id, _ int, h smallraft.Host) smallraft.Node {
-		return loner{id, func(c string) bool { h.Send(0, c); return true }}
+		return soloLeader{id, func(c string) bool { h.Send(0, c); return true }}
 	},
 	"endless": func(id, _ int, h smallraft.Host) smallraft.Node {
-		return loner{id, func(c string) bool {
+		return soloLeader{id, func(c string) bool {
 			for {
 				h.Apply(c)
 			}
@@ -106,13 +106,15 @@ func TestPanicNamesTheNodesFunction(t *testing.T) {
 	}
 }
 
-// A scribbler modifies each value after passing it to its host.
-type scribbler struct {
-	loner
+// A mutatingNode modifies each value after passing it to its host.
+type mutatingNode struct {
+	soloLeader
 	received *[]int
 }
 
-func (s scribbler) Receive(_ int, message any) { *s.received = append(*s.received, message.([]int)[0]) }
+func (s mutatingNode) Receive(_ int, message any) {
+	*s.received = append(*s.received, message.([]int)[0])
+}
 
 func TestHostKeepsCopiesOfMessagesAndState(t *testing.T) {
 	s, _ := scenario.Parse("test", "servers 1\nwait 1s\nbounce n1\nwait 1s\nbounce n1")
@@ -127,7 +129,7 @@ func TestHostKeepsCopiesOfMessagesAndState(t *testing.T) {
 			h.Send(id, value)
 		}
 		value[0] = 2
-		return scribbler{loner{term: 1}, &received}
+		return mutatingNode{soloLeader{term: 1}, &received}
 	}})
 	if err != nil || !slices.Equal(received, []int{1}) || !slices.Equal(loaded, []int{1, 1}) {
 		t.Errorf("received %v and loaded %v, want only 1s; error: %v", received, loaded, err)

@@ -59,7 +59,7 @@ func (q posed) winner() string {
 		if e.Kind == story.Lead && stood[e.Host] {
 			return q.record.HostName(e.Host)
 		}
-		stood[e.Host] = stood[e.Host] || e.Kind == story.Stand
+		stood[e.Host] = stood[e.Host] || e.Kind == story.Campaign
 	}
 	return ""
 }
@@ -86,7 +86,7 @@ func (q posed) outcome() (kind, outcome string) {
 			}
 		}
 		return "entry", outcome
-	case q.event.Kind == story.Ask:
+	case q.event.Kind == story.Request:
 		if slices.ContainsFunc(q.until(story.Start, story.Heal), func(e story.Event) bool { return e.About.Asked == q.event.ID && !e.About.Failed }) {
 			return "write", "Yes"
 		}

@@ -14,9 +14,9 @@ import (
 	"praetor/kv"
 )
 
-// A Question is a read request that can be run against both the real state and the
+// A Read is a request that can be run against both the real state and the
 // model.
-type Question struct {
+type Read struct {
 	Name  string
 	Store Store
 	Waits Waits
@@ -48,20 +48,20 @@ const (
 	Exactly              // wakes if and only if the result changes
 )
 
-// Questions lists reads of every kind, covering all the data that the commands from
+// Reads lists reads of every kind, covering all the data that the commands from
 // Draw write.
-var Questions = slices.Concat(keyQuestions(), nodeQuestions(), serviceQuestions(), queryQuestions(), dnsQuestions())
+var Reads = slices.Concat(keyReads(), nodeReads(), serviceReads(), queryReads(), dnsReads())
 
 // readList collects the reads of one store.
 type readList struct {
 	store Store
-	all   []Question
+	all   []Read
 }
 
 // addReads adds one read for each name.
 func addReads[A any](list *readList, label string, waits Waits, names []string, read func(*state.View, string, *radix.Waiter) (A, uint64), want func(*State, string) A) {
 	for _, name := range names {
-		list.all = append(list.all, Question{
+		list.all = append(list.all, Read{
 			Name: strings.TrimSpace(label + " " + name), Store: list.store, Waits: waits,
 			Ask:  func(v *state.View, w *radix.Waiter) (any, uint64) { return read(v, name, w) },
 			Want: func(s *State) any { return want(s, name) },
@@ -77,7 +77,7 @@ type (
 	waiter = *radix.Waiter
 )
 
-func keyQuestions() []Question {
+func keyReads() []Read {
 	reads := &readList{store: Keys}
 	addReads(reads, "the key", Exactly, keyNames,
 		func(v view, key string, w waiter) (*kv.Entry, uint64) { return v.KV.Get(key, w) },
@@ -115,7 +115,7 @@ func keyQuestions() []Question {
 	return reads.all
 }
 
-func nodeQuestions() []Question {
+func nodeReads() []Read {
 	reads := &readList{store: Catalog}
 	addReads(reads, "the nodes", Exactly, noArgs,
 		func(v view, _ string, w waiter) ([]*catalog.Node, uint64) { return v.Catalog.Nodes(w) },
@@ -162,7 +162,7 @@ func nodeQuestions() []Question {
 	return reads.all
 }
 
-func serviceQuestions() []Question {
+func serviceReads() []Read {
 	reads := &readList{store: Catalog}
 	addReads(reads, "the services on", Exactly, nodeNames,
 		func(v view, node string, w waiter) ([]any, uint64) {
@@ -208,7 +208,7 @@ func serviceQuestions() []Question {
 	return reads.all
 }
 
-func queryQuestions() []Question {
+func queryReads() []Read {
 	reads := &readList{store: Catalog}
 	addReads(reads, "the prepared queries", Exactly, noArgs,
 		func(v view, _ string, w waiter) ([]*catalog.Query, uint64) { return v.Catalog.Queries(w) },
@@ -228,7 +228,7 @@ func queryQuestions() []Question {
 			if err != nil {
 				return nil, 0
 			}
-			return From(v).describeRanking(found, v.Catalog.Execute(found, catalog.Asker{}, catalog.Elsewhere{}, newFixedRand()).Instances, false), 0
+			return From(v).describeRanking(found, v.Catalog.Execute(found, catalog.QuerySource{}, catalog.RemoteDatacenters{}, newFixedRand()).Instances, false), 0
 		},
 		func(s *State, name string) []string {
 			found := s.resolve(name)

@@ -8,9 +8,9 @@ import (
 
 func letterKey(l byte) Key { return Key{string(bytes.Repeat([]byte{l}, 16))} }
 
-// applySteps starts with key a and returns the ring and history after steps such as
+// applySteps starts with key a and returns the ring and removal log after steps such as
 // "+b!b-a" (install b, use b, remove a).
-func applySteps(t testing.TB, steps string) (r *Ring, h History) {
+func applySteps(t testing.TB, steps string) (r *Ring, h Removals) {
 	r, err := New(letterKey('a'))
 	for i := 0; i < len(steps) && err == nil; i += 2 {
 		req := Request{map[byte]Op{'+': Install, '!': Use, '-': Remove}[steps[i]], letterKey(steps[i+1])}
@@ -37,9 +37,9 @@ func TestCatchUpAppliesMissedRemovals(t *testing.T) {
 		{"+b!b-a+a", "+b!b-a+a-a", "b"},
 		{"+b!b-a", "+b-b", "b"},
 	} {
-		r, localHistory := applySteps(t, c.local)
-		peer, peerHistory := applySteps(t, c.peer)
-		next, _ := r.CatchUp(localHistory, peer.Keys(), peerHistory)
+		r, localRemovals := applySteps(t, c.local)
+		peer, peerRemovals := applySteps(t, c.peer)
+		next, _ := r.CatchUp(localRemovals, peer.Keys(), peerRemovals)
 		got := ""
 		for _, k := range next.Keys() {
 			got += k.secret[:1]
@@ -50,25 +50,25 @@ func TestCatchUpAppliesMissedRemovals(t *testing.T) {
 	}
 }
 
-func TestFullHistoryDropsOldestKey(t *testing.T) {
+func TestFullRemovalLogDropsOldestKey(t *testing.T) {
 	nthKey := func(i int) Key { return Key{string(binary.BigEndian.AppendUint64(make([]byte, 8), uint64(i)))} }
-	var h History
+	var h Removals
 	for i := range maxRecords + 1 {
 		h = h.After(Request{Remove, nthKey(i)})
 	}
-	b := AppendHistory(nil, h)
-	h, err := DecodeHistory(b)
-	if err != nil || len(b) > MaxHistory || h.Removed(nthKey(0)) || !h.Removed(nthKey(1)) || !h.Removed(nthKey(maxRecords)) {
-		t.Errorf("decoded %d records from %d bytes, error %v; want all but the oldest key, within MaxHistory", len(h.records), len(b), err)
+	b := AppendRemovals(nil, h)
+	h, err := DecodeRemovals(b)
+	if err != nil || len(b) > MaxRemovalsSize || h.Removed(nthKey(0)) || !h.Removed(nthKey(1)) || !h.Removed(nthKey(maxRecords)) {
+		t.Errorf("decoded %d records from %d bytes, error %v; want all but the oldest key, within MaxRemovalsSize", len(h.records), len(b), err)
 	}
 }
 
-func FuzzHistory(f *testing.F) {
+func FuzzRemovals(f *testing.F) {
 	_, h := applySteps(f, "+b!b-a-c+c")
-	f.Add(AppendHistory(nil, h))
+	f.Add(AppendRemovals(nil, h))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if h, err := DecodeHistory(b); err == nil {
-			if again, err := DecodeHistory(AppendHistory(nil, h)); err != nil || !again.Equal(h) {
+		if h, err := DecodeRemovals(b); err == nil {
+			if again, err := DecodeRemovals(AppendRemovals(nil, h)); err != nil || !again.Equal(h) {
 				t.Errorf("%x does not round-trip: %v", b, err)
 			}
 		}

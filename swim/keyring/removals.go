@@ -8,14 +8,14 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// History records which keys have been removed, without storing the keys themselves. It
+// Removals is a removal log: it records which keys were removed, but not the keys. It
 // is immutable, and the zero value is empty.
 //
 // Each key has a counter of its removals and reinstallations, so an odd count means
-// that the key is removed. When two histories are merged, the higher count wins because
+// that the key is removed. When two removal logs are merged, the higher count wins because
 // it is more recent. Members therefore converge regardless of the order of merges. This
 // structure is known as a causal-length set.
-type History struct{ records []record } // least recently changed first
+type Removals struct{ records []record } // least recently changed first
 
 type record struct {
 	digest  digest
@@ -26,14 +26,14 @@ type record struct {
 type digest [16]byte
 
 const (
-	// maxRecords is the number of keys that a history tracks. The oldest record is
+	// maxRecords is the number of keys that a removal log tracks. The oldest record is
 	// dropped to make room.
 	maxRecords = 1024
-	// MaxHistory is the maximum size of an encoded History, in bytes. It allows for a
+	// MaxRemovalsSize is the maximum size of an encoded Removals, in bytes. It allows for a
 	// short header and, per record, a length byte, a digest and a 10-byte uvarint.
-	MaxHistory = 8 + maxRecords*(1+len(digest{})+10)
+	MaxRemovalsSize = 8 + maxRecords*(1+len(digest{})+10)
 
-	historyVersion = 1
+	removalsVersion = 1
 )
 
 func (k Key) digest() digest {
@@ -41,7 +41,7 @@ func (k Key) digest() digest {
 	return digest(sum[:len(digest{})])
 }
 
-func (h History) changeCount(d digest) uint64 {
+func (h Removals) changeCount(d digest) uint64 {
 	for _, r := range h.records {
 		if r.digest == d {
 			return r.changes
@@ -50,19 +50,19 @@ func (h History) changeCount(d digest) uint64 {
 	return 0
 }
 
-func (h History) withRecord(r record) History {
+func (h Removals) withRecord(r record) Removals {
 	others := slices.DeleteFunc(slices.Clone(h.records), func(old record) bool { return old.digest == r.digest })
-	return History{append(others[max(0, len(others)-maxRecords+1):], r)}
+	return Removals{append(others[max(0, len(others)-maxRecords+1):], r)}
 }
 
 // Removed reports whether k has been removed and not reinstalled since.
-func (h History) Removed(k Key) bool { return h.changeCount(k.digest())%2 == 1 }
+func (h Removals) Removed(k Key) bool { return h.changeCount(k.digest())%2 == 1 }
 
-// Equal reports whether two histories have the same records in the same order.
-func (h History) Equal(other History) bool { return slices.Equal(h.records, other.records) }
+// Equal reports whether two removal logs have the same records in the same order.
+func (h Removals) Equal(other Removals) bool { return slices.Equal(h.records, other.records) }
 
-// After returns the history that results from applying req.
-func (h History) After(req Request) History {
+// After returns the removal log that results from applying req.
+func (h Removals) After(req Request) Removals {
 	if removed := h.Removed(req.Key); req.Op == Remove && !removed || req.Op == Install && removed {
 		d := req.Key.digest()
 		return h.withRecord(record{d, h.changeCount(d) + 1})
@@ -70,16 +70,16 @@ func (h History) After(req Request) History {
 	return h
 }
 
-// CatchUp merges a peer's keys (primary first) and history into a member's ring and
-// history, and returns the results. It applies the removals and reinstallations that
+// CatchUp merges a peer's keys (primary first) and removal log into a member's ring and
+// removal log, and returns the results. It applies the removals and reinstallations that
 // the member missed. If the member's primary key was removed, the peer's primary
 // replaces it. If the keys do not change, CatchUp returns r itself.
-func (r *Ring) CatchUp(local History, peerKeys []Key, peer History) (*Ring, History) {
+func (r *Ring) CatchUp(local Removals, peerKeys []Key, peer Removals) (*Ring, Removals) {
 	merged := local
 	for _, rec := range peer.records {
 		localCount := merged.changeCount(rec.digest)
-		// If the history is full, add a record only for a key in the ring. Otherwise
-		// two full histories would keep evicting each other's records.
+		// If the removal log is full, add a record only for a key in the ring. Otherwise
+		// two full removal logs would keep evicting each other's records.
 		canAdd := localCount > 0 || len(merged.records) < maxRecords ||
 			slices.ContainsFunc(r.keys, func(s sealer) bool { return s.key.digest() == rec.digest })
 		if rec.changes > localCount && canAdd {
@@ -108,19 +108,19 @@ func (r *Ring) CatchUp(local History, peerKeys []Key, peer History) (*Ring, Hist
 	return next, merged
 }
 
-// AppendHistory appends the encoded form of a history.
-func AppendHistory(dst []byte, h History) []byte {
-	dst = wire.AppendUvarint(append(dst, historyVersion), uint64(len(h.records)))
+// AppendRemovals appends the encoded form of a removal log.
+func AppendRemovals(dst []byte, h Removals) []byte {
+	dst = wire.AppendUvarint(append(dst, removalsVersion), uint64(len(h.records)))
 	for _, r := range h.records {
 		dst = wire.AppendUvarint(wire.AppendString(dst, string(r.digest[:])), r.changes)
 	}
 	return dst
 }
 
-// DecodeHistory is the inverse of AppendHistory.
-func DecodeHistory(b []byte) (h History, err error) {
+// DecodeRemovals is the inverse of AppendRemovals.
+func DecodeRemovals(b []byte) (h Removals, err error) {
 	r := wire.NewReader(b)
-	if v := r.Byte(); v != historyVersion {
+	if v := r.Byte(); v != removalsVersion {
 		r.Fail(fmt.Errorf("%w: version %d", wire.ErrValue, v))
 	}
 	// The shortest record is a length byte, a digest and a one-byte count.
@@ -133,7 +133,7 @@ func DecodeHistory(b []byte) (h History, err error) {
 		h.records = append(h.records, rec)
 	}
 	if err := r.Close(); err != nil {
-		return History{}, fmt.Errorf("keyring: decode history: %w", err)
+		return Removals{}, fmt.Errorf("keyring: decode removals: %w", err)
 	}
 	return h, nil
 }
