@@ -32,7 +32,13 @@ func readLayers(text string) map[string]int {
 // cores lists the packages that are deterministic state machines, or helpers for them.
 // Their subdirectories are not cores unless they are also listed.
 var cores = []string{
-	"raft", "internal/smallraft", "swim", "swim/coordinate", "swim/keyring", "kv", "catalog", "internal/state", "internal/history", "internal/acl", "internal/lib/hcl", "internal/lib/spelling", "internal/lib/pattern", "internal/server", "internal/agenttags", "internal/serverlist", "internal/security", "internal/guard", "internal/lib/shell", "internal/wan", "internal/iopolicy/blocking", "internal/iopolicy/join", "internal/iopolicy/forward", "internal/lib/radix", "internal/lib/wire", "internal/lib/tracepoint", "internal/localcatalog", "sim/disk",
+	"raft", "internal/smallraft", "swim", "swim/coordinate", "swim/keyring", "kv", "catalog",
+	"internal/state", "internal/history", "internal/acl", "internal/server", "internal/localcatalog",
+	"internal/agenttags", "internal/serverlist", "internal/security", "internal/guard", "internal/wan",
+	"internal/iopolicy/blocking", "internal/iopolicy/join", "internal/iopolicy/forward",
+	"internal/lib/hcl", "internal/lib/spelling", "internal/lib/pattern", "internal/lib/shell",
+	"internal/lib/radix", "internal/lib/wire", "internal/lib/tracepoint", "internal/lib/sizes",
+	"sim/disk",
 }
 
 func isCore(dir string) bool { return slices.Contains(cores, dir) }
