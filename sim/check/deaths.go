@@ -24,6 +24,7 @@ type deathChecker struct {
 	gossip     *gossipChecker
 	causes     perAgent[Cause]             // trigger of the current event
 	unreported perAgent[[]detectedFailure] // detected but not yet gossiped
+	lastSent   perAgent[[]swim.Packet]     // the packets of the current event
 }
 
 // Cause is the trigger of a gossip event.
@@ -61,7 +62,9 @@ func (c *deathChecker) News(a Agent, subject Host, e swim.Event) {
 	case Time:
 		// Count only members that were last known to be alive. A joining agent also
 		// reports members that were already dead, and need not gossip those.
-		if known && prev.state == swim.Alive {
+		// The tick that detects a failure may already use up the update's transmissions.
+		reports := func(m swim.Packet) bool { return containsUpdate(m.Data, swim.Dead, e.Member.Name) }
+		if known && prev.state == swim.Alive && !slices.ContainsFunc(*c.lastSent.of(a), reports) {
 			unreported := c.unreported.of(a)
 			*unreported = append(*unreported, detectedFailure{e.Member.Name, e.Member.Incarnation, gossipWithinPackets})
 		}
@@ -98,6 +101,7 @@ func (c *deathChecker) checkFalsePositive(a Agent, subject Host) {
 // Gossiped checks that an agent gossips the failures that it detects: "the failure
 // detector ... notifies the dissemination component of the failure" (swim 3.2).
 func (c *deathChecker) Gossiped(a Agent, packets []swim.Packet) {
+	*c.lastSent.of(a) = packets
 	unreported := c.unreported.of(a)
 	if len(*unreported) == 0 {
 		return

@@ -173,7 +173,7 @@ func (c *probeTimingChecker) checkProbe(a Agent, p *probeTiming, out []sentContr
 	if timedOut {
 		p.indirectAt = 0
 		for _, ping := range p.unacked {
-			c.checkHelpers(a, ping, out)
+			c.checkHelpers(a, p, ping, out)
 		}
 	}
 	if (stats.Probes.Streams > prev.Probes.Streams) != timedOut {
@@ -222,7 +222,7 @@ func (c *probeTimingChecker) startProbe(a Agent, p *probeTiming, out []sentContr
 
 // checkHelpers checks the members that an agent sends a ping-req to. They must be other
 // live members, and there may be at most IndirectChecks of them.
-func (c *probeTimingChecker) checkHelpers(a Agent, ping swim.Statement, out []sentControl) {
+func (c *probeTimingChecker) checkHelpers(a Agent, p *probeTiming, ping swim.Statement, out []sentControl) {
 	target := string(ping.Name)
 	var helpers []netip.AddrPort
 	for _, s := range out {
@@ -230,12 +230,21 @@ func (c *probeTimingChecker) checkHelpers(a Agent, ping swim.Statement, out []se
 			helpers = append(helpers, s.To)
 		}
 	}
-	eligible := slices.DeleteFunc(a.Members(), func(m swim.Member) bool {
-		return m.State != swim.Alive || m.Name == target || m.Name == a.Host().Name()
-	})
-	chosen := slices.DeleteFunc(slices.Clone(eligible), func(m swim.Member) bool { return !slices.Contains(helpers, m.Addr) })
-	if want := min(len(eligible), a.Gossip().IndirectChecks); len(chosen) != want || len(helpers) != want {
-		c.Fail(rulePeriod, []string{a.Host().Name(), target}, "%s has no ack from %s and sends ping-reqs to %v; %d members are eligible", a.Host().Name(), target, helpers, len(eligible))
+	var eligible, chosen int
+	for _, m := range a.Members() {
+		// After a pause, one tick can send the ping-reqs and then fail the period's other
+		// probes, so a helper may have become a suspect since it was chosen.
+		timer, isHelper := p.suspicions[m.Name], slices.Contains(helpers, m.Addr)
+		wasAlive := isHelper && timer != nil && timer.startedAt == a.Now()
+		if (m.State == swim.Alive || wasAlive) && m.Name != target && m.Name != a.Host().Name() {
+			eligible++
+			if isHelper {
+				chosen++
+			}
+		}
+	}
+	if want := min(eligible, a.Gossip().IndirectChecks); chosen != want || len(helpers) != want {
+		c.Fail(rulePeriod, []string{a.Host().Name(), target}, "%s has no ack from %s and sends ping-reqs to %v; %d members are eligible", a.Host().Name(), target, helpers, eligible)
 	}
 }
 
