@@ -43,6 +43,21 @@
 // Seven seeds in eight also shrink the agents' internal limits for this run; see package
 // sizes and withRandomSizes. A failure report prints the values with the cluster's layout.
 //
+// # Observers
+//
+// Observers run through every episode before the upheaval. One changes keys, nodes, services,
+// checks, sessions, prepared queries, ACL objects and history. On every agent, others read
+// them with blocking queries, in every consistency mode, and over DNS. Every agent also checks
+// a target that goes up and down. Their records are judged afterward:
+//
+//   - Every result was written, and is no older than its mode and its headers admit.
+//   - An index identifies a result. It decreases only if a stale query's wait expires.
+//   - A change reaches blocking queries, stale reads and DNS within 2 seconds.
+//   - A check's status follows its target within 10 seconds, and does not relapse.
+//
+// An outage suspends the time limits only for the agents that it affects, and only until they
+// have had time to adapt. Most procedures and all mistakes suspend them for every agent.
+//
 // # Faults in the path of a request
 //
 // Before that run, a seed starts a cluster without workloads, in which it can assert how
@@ -117,6 +132,8 @@
 //	site_test.go       the busy site's layouts and failures; sitetrial_test.go injects them
 //	siteload_test.go   its users; sitecost_test.go measures and limits what a failure costs
 //	script_test.go     runs scripts, such as those in failover_test.go and bindings_test.go
+//	observers_test.go  the observers; subjects_test.go and targets_test.go list what they watch
+//	records_test.go    judges their records; conditions_test.go finds the agents that faults affect
 //	replicas_test.go   the comparison of the servers' states
 //	workloads_test.go  the list of workloads; user_test.go and request_test.go run them
 //

@@ -44,6 +44,7 @@ type node struct {
 type process struct {
 	agent *agent.Agent
 	host  *memnet.Host
+	drive *drive
 	http  *http.Transport // user connections to the agent
 
 	stopping atomic.Bool
@@ -95,7 +96,7 @@ func (n *node) start() {
 	n.saveConfig()
 	cfg, _, err := n.loadConfig()
 	panicOnError(err)
-	p := &process{host: n.net.Boot(n.addr), http: n.userTransport(), done: make(chan struct{})}
+	p := &process{host: n.net.Boot(n.addr), drive: n.drive, http: n.userTransport(), done: make(chan struct{})}
 	p.agent, err = agent.Start(agent.Options{
 		Config: cfg, Version: "test", Log: cmp.Or(n.log, n.logger(n.name)), Reload: n.loadConfig,
 		Network: p.host, FS: n.mount(), Rand: entropy.Seeded(fmt.Sprint(n.seed, n.addr, n.startCount.Add(1))),

@@ -27,22 +27,27 @@ const episodesPerRun = 3
 func (o *operator) runPlan(plan []episode) {
 	o.setUp()
 	done := make(chan struct{})
+	observers := o.startObservers(done)
 	launcher := o.fork()
 	o.activeUsers.Go(func() { launcher.runWorkload(func(u *user) { o.launchWorkloads(u, done) }) })
 	o.activeUsers.Go(func() { o.newUser(firstVisitorID).runWorkload(func(u *user) { o.launchVisitors(u, done) }) })
-	stopLaunching := sync.OnceFunc(func() { o.sleep(5 * time.Second); close(done) })
+	finishWorkloads := sync.OnceFunc(func() {
+		o.sleep(5 * time.Second)
+		close(done)
+		o.activeUsers.Wait()
+		observers.judge()
+	})
 	for _, e := range plan {
 		if e.quiet {
-			stopLaunching()
-			o.activeUsers.Wait()
+			finishWorkloads()
 			for _, n := range o.nodes {
 				n.configure() // with the current keys and tokens, in case the agent loses its own copies
 			}
 		}
 		o.sleep(randomDuration(o.rng, 3*time.Second, 6*time.Second))
-		o.runEpisode(e)
+		observers.during(e, func() { o.runEpisode(e) })
 	}
-	stopLaunching()
+	finishWorkloads()
 	o.activeUsers.Wait()
 	o.logAction("all workloads have finished; verifying %d postconditions", len(o.postconditions))
 	for _, p := range o.postconditions {

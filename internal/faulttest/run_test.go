@@ -47,6 +47,10 @@ const (
 	stableLeader     invariant = "only the loss or transfer of leadership causes an election"
 	queriesSurvive   invariant = "a blocking query survives any single failure"
 	detectsFailures  invariant = "agents that fail together are soon critical"
+	monotonic        invariant = "a query's index never decreases, and identifies its result"
+	wakesPromptly    invariant = "a blocking query returns soon after a change that its agent can see"
+	boundedLag       invariant = "stale reads and DNS are current while a server with a leader is reachable"
+	truthfulHealth   invariant = "a check's status in the catalog follows its target"
 	documented       invariant = "the API behaves as documented"
 )
 
@@ -136,6 +140,12 @@ func (r *run) isStableSince(t time.Time) (stable bool) {
 func (r *run) hasInjected(fault string) (found bool) {
 	r.locked(func() { found = slices.Contains(r.injected, fault) })
 	return found
+}
+
+// failsNodeChecks reports whether a fault so far gives an agent a critical node check, which
+// makes all its services unhealthy.
+func (r *run) failsNodeChecks() bool {
+	return r.hasInjected("put a node into maintenance") || r.hasInjected("restart an agent before a TTL check reports")
 }
 
 // markUnstable records the start of a fault.

@@ -218,7 +218,7 @@ func criticalService(u *user) {
 func aggregateHealth(u *user) {
 	agent, s := u.pinToAgent().withoutThinkTime(), u.uniqueName("balanced")
 	u.abandonOnRestart(agent.via)
-	u.preconditions = append(u.preconditions, func() bool { return !u.hasInjected("put a node into maintenance") })
+	u.preconditions = append(u.preconditions, func() bool { return !u.failsNodeChecks() })
 	for i, status := range shuffled(u.rng, []string{"passing", "warning", "passing"}) {
 		agent.put("agent/service/register", object{"ID": fmt.Sprint(s, i), "Name": s, "Check": object{"TTL": "1h", "Status": status}})
 	}

@@ -99,29 +99,47 @@ func revocation(u *user) {
 	u.addPostcondition(nil, func(u *user) { u.viaAgent(u.pickRunning(u.nodes)).withToken(secret).expectRevoked(revokedAt) })
 }
 
-// revokeWatcher deletes a token that a blocking query is using. The query must not see
-// writes made after the revocation time limit.
+// revokeWatcher deletes a token that a blocking query is using, or takes away its
+// permissions. The query must end promptly, and must not see writes made after the
+// revocation time limit.
 func revokeWatcher(u *user) {
 	u = u.inDC(u.dcs[0]).withLocalAgents().withoutThinkTime().asserting(revoked)
 	s, secret := u.uniqueName("watched"), u.createToken(readAllRules)
 	write := func(value string) {
 		u.put("kv/"+s, value)
-		u.put("catalog/register", object{"Node": s, "Address": "192.0.2.8", "Service": object{"Service": s, "Tags": []string{value}}})
+		u.put("catalog/register", withField(registration(s), "Service", object{"Service": s, "Tags": []string{value}}))
 	}
 	write("public")
-	path := pick(u.rng, "kv/"+s+"?raw", "kv/"+s+"?raw&stale", "health/service/"+s+"?leader", "health/service/"+s+"?cached")
-	before := u.get(path)
-	u.concurrently(2, func(v *user, i int) {
-		if i == 1 {
-			u.sleep(time.Second)
-			u.delete("acl/token/" + accessorOf(secret))
-			u.sleep(tokenTTL + revocationGracePeriod)
+	policy, deleteToken := u.get("acl/policy/name/"+secret).field("ID"), u.rng.IntN(2) == 0
+	paths := []string{"kv/" + s + "?raw", "kv/" + s + "?raw&stale", "health/service/" + s + "?leader",
+		"catalog/service/" + s + "?stale", "health/service/" + s + "?cached"}
+	u.sleep(time.Second) // lets every server apply the writes
+	start := time.Now()
+	revokeAt := start.Add(time.Second)
+	u.concurrently(len(paths)+1, func(v *user, i int) {
+		if i == len(paths) {
+			if v.sleep(time.Until(revokeAt)); deleteToken {
+				v.delete("acl/token/" + accessorOf(secret))
+			} else {
+				v.put("acl/policy/"+policy, object{"Name": secret})
+			}
+			v.sleep(tokenTTL + revocationGracePeriod)
 			write("secret")
 			return
 		}
-		r := v.withToken(secret).send("GET", fmt.Sprint(path, "&wait=20s&index=", before.index()), nil)
-		if strings.Contains(r.body, "secret") && r.status == 200 && (u.DownPolicy == "deny" || u.isStableSince(before.sent) && u.DownPolicy != "async-cache") {
-			v.failf("%v; the token was deleted before this value was written", r)
+		r := v.withToken(secret).send("GET", fmt.Sprint(paths[i], "&wait=20s&index=", v.get(paths[i]).index()), nil)
+		stable := u.isStableSince(start.Add(-time.Second))
+		enforced := u.DownPolicy == "deny" || stable && u.DownPolicy != "async-cache"
+		switch {
+		case enforced && r.status == 200 && strings.Contains(r.body, "secret"):
+			v.failf("%v; the permission was revoked before this value was written", r)
+		case !stable || strings.Contains(paths[i], "cached"): // a cache may keep the token for its TTL
+		case r.received.Before(revokeAt) || r.received.After(revokeAt.Add(lagLimit)):
+			v.failf("%v; want a response as soon as the permission is revoked, after 1s", r)
+		case deleteToken || strings.HasPrefix(paths[i], "kv/"):
+			r.wantStatus(403)
+		default:
+			r.wantBody("[]")
 		}
 	})
 }

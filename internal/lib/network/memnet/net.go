@@ -79,6 +79,17 @@ func (n *Net) AddRule(r Rule) (remove func()) {
 	}
 }
 
+// Rules returns the rules that are in effect.
+func (n *Net) Rules() []Rule {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	rules := make([]Rule, len(n.rules))
+	for i, r := range n.rules {
+		rules[i] = *r
+	}
+	return rules
+}
+
 // SetName makes a host name resolve to addrs.
 func (n *Net) SetName(name string, addrs ...netip.Addr) {
 	n.mu.Lock()
