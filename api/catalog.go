@@ -226,7 +226,8 @@ func (c *call) selectInstances(v *state.View, w *radix.Waiter, health catalog.He
 // element (see filterByACL). The order is therefore free only if the caller has the
 // permissions to see everything, or never gets the header.
 func ifAllVisible[F any](c *call, filter F, permissions ...acl.Request) (none F) {
-	if c.caller != nil && !c.caller.IsAnonymous() && slices.ContainsFunc(permissions, func(q acl.Request) bool { return !c.caller.May(q) }) {
+	isDenied := func(q acl.Request) bool { return !c.caller.May(q) }
+	if c.caller != nil && !c.caller.IsAnonymous() && slices.ContainsFunc(permissions, isDenied) {
 		return none
 	}
 	return filter

@@ -126,8 +126,10 @@ func (a *API) readHealthHistory(c *call, subject func(name string) acl.Request,
 		return nil, err
 	}
 	q.AllowHealth = func(node, service string) bool {
-		return c.recordFiltered((subject == nil || c.caller.May(subject(c.pathArg))) &&
-			(node == "" || c.canReadNode(node)) && (service == "" || c.caller.May(acl.Service.Read(service))))
+		allowed := subject == nil || c.caller.May(subject(c.pathArg))
+		allowed = allowed && (node == "" || c.canReadNode(node))
+		allowed = allowed && (service == "" || c.caller.May(acl.Service.Read(service)))
+		return c.recordFiltered(allowed)
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (_ any, index uint64) {
 		var h state.HealthHistory

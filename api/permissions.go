@@ -282,7 +282,8 @@ func authorizeCatalogOp(caller *acl.Caller, cat *catalog.State, earlierOps []sta
 		return nil
 	case state.VerbSet, state.VerbCAS:
 		for _, earlier := range earlierOps { // an earlier operation may create the check's service
-			if len(reg.Checks) > 0 && earlier.Row != nil && earlier.Row.Node.Node == reg.Node.Node && (earlier.Verb == state.VerbSet || earlier.Verb == state.VerbCAS) {
+			writes := earlier.Verb == state.VerbSet || earlier.Verb == state.VerbCAS
+			if len(reg.Checks) > 0 && earlier.Row != nil && earlier.Row.Node.Node == reg.Node.Node && writes {
 				if s := earlier.Row.Normalize().Service; s != nil && s.ID == reg.Checks[0].ServiceID {
 					reg.Service = s
 				}

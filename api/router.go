@@ -158,7 +158,8 @@ func (rt *router) cleanPath(r *http.Request) *http.Request {
 	for pass := 0; ; pass++ {
 		route, rest := rt.find(u.Path)
 		i := strings.Index(u.Path, "//")
-		if route != nil && (i < 0 || route.path == kvPath || route.putDeletes || !strings.HasPrefix(rest, "/")) {
+		keepsSlashes := route != nil && (route.path == kvPath || route.putDeletes || !strings.HasPrefix(rest, "/"))
+		if route != nil && i < 0 || keepsSlashes {
 			break
 		}
 		if i < 0 || pass == maxRouteSegments {

@@ -108,7 +108,8 @@ func (t *Txn) resolveID(n Node, existing *Node) (oldName string, err error) {
 	}
 	holder, idTaken := t.ids.Get(foldName(n.ID))
 	idTaken = idTaken && holder != foldName(n.Node)
-	if existing != nil && foldName(existing.ID) != foldName(n.ID) && (existing.ID != "" || idTaken) && t.alive(foldName(n.Node)) {
+	otherNode := existing != nil && foldName(existing.ID) != foldName(n.ID) && (existing.ID != "" || idTaken)
+	if otherNode && t.alive(foldName(n.Node)) {
 		return "", fmt.Errorf("%w: the name is taken by the live node with ID %q at %s",
 			ErrConflict, existing.ID, existing.Address)
 	}

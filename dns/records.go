@@ -50,7 +50,8 @@ func ipRRs(owner string, ip netip.Addr, ttl uint32) []dns.RR {
 // appendIP appends the record for ip if the query type matches its address family.
 func (l *lookup) appendIP(found []record, ip netip.Addr, ttl uint32) []record {
 	is4 := ip.Unmap().Is4()
-	if l.qtype == dns.TypeANY || is4 && l.qtype == dns.TypeA || !is4 && l.qtype == dns.TypeAAAA {
+	sameFamily := is4 && l.qtype == dns.TypeA || !is4 && l.qtype == dns.TypeAAAA
+	if l.qtype == dns.TypeANY || sameFamily {
 		found = append(found, record{answer: ipRRs(l.owner, ip, ttl)})
 	}
 	return found

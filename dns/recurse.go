@@ -93,8 +93,8 @@ func (h *Handler) queryRecursor(ctx context.Context, q *dns.Msg, transport Trans
 	r, err := h.cfg.Recursion.Exchange(ctx, q, transport, server)
 	// A recursor that does not support EDNS0 replies with FORMERR or NOTIMP and no OPT
 	// record (RFC 6891, section 7; RFC 2671, section 5.3).
-	if err == nil && r != nil && q.IsEdns0() != nil && r.IsEdns0() == nil &&
-		(r.Rcode == dns.RcodeFormatError || r.Rcode == dns.RcodeNotImplemented) {
+	lacksOPT := err == nil && r != nil && q.IsEdns0() != nil && r.IsEdns0() == nil
+	if lacksOPT && (r.Rcode == dns.RcodeFormatError || r.Rcode == dns.RcodeNotImplemented) {
 		plain := *q
 		plain.Extra = nil
 		r, err = h.cfg.Recursion.Exchange(ctx, &plain, transport, server)

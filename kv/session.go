@@ -108,7 +108,8 @@ func (s *Session) validate() error {
 
 // validateID returns an error if id is not a valid session ID.
 func validateID(id string) error {
-	if id == "" || len(id) > MaxSessionID || strings.ContainsFunc(id, func(r rune) bool { return r <= ' ' || r > '~' }) {
+	isUnprintable := func(r rune) bool { return r <= ' ' || r > '~' }
+	if id == "" || len(id) > MaxSessionID || strings.ContainsFunc(id, isUnprintable) {
 		return fmt.Errorf("kv: session %q: %w: ID must be 1 to %d printable ASCII characters", abbreviate(id), ErrInvalid, MaxSessionID)
 	}
 	return nil

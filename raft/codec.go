@@ -205,9 +205,10 @@ func readAppendRequest(r *wire.Reader, messageTerm Term) AppendRequest {
 
 // checkEntry records an error in r if e is not a valid log entry.
 func checkEntry(r *wire.Reader, e Entry) {
+	noopWithData := e.Kind == EntryNoop && len(e.Data) > 0
 	switch {
 	case r.Err() != nil:
-	case e.Kind > EntryConfig || e.Index == 0 || e.Term == 0 || e.Kind == EntryNoop && len(e.Data) > 0:
+	case e.Kind > EntryConfig || e.Index == 0 || e.Term == 0 || noopWithData:
 		r.Fail(fmt.Errorf("%w: entry %d/%d of kind %d", wire.ErrValue, e.Index, e.Term, e.Kind))
 	case e.Kind == EntryConfig:
 		if _, err := DecodeConfiguration(e.Data); err != nil {

@@ -44,9 +44,10 @@ func (r *Raft) Effects() Effects {
 // HasEffects reports whether Effects may return any work.
 func (r *Raft) HasEffects() bool {
 	o := &r.out
+	mustReplicate := r.role == Leader && r.lead.dirty
 	return len(o.messages)+len(o.reads)+len(o.chunks)+len(o.snapshotReads) > 0 ||
 		o.restore != nil || r.disk.hasPending() || len(r.log.undelivered()) > 0 ||
-		r.role == Leader && r.lead.dirty || r.forwarded.hasUnsent()
+		mustReplicate || r.forwarded.hasUnsent()
 }
 
 // send sends a message in the current term once the term and vote are durable, which is

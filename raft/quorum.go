@@ -96,7 +96,8 @@ func (q quorum) contains(id NodeID) bool {
 
 // isSoleVoter reports whether id forms a quorum by itself.
 func (q quorum) isSoleVoter(id NodeID) bool {
-	return len(q.voters) == 1 && q.voters[0] == id && (len(q.outgoing) == 0 || len(q.outgoing) == 1 && q.outgoing[0] == id)
+	noOtherOutgoing := len(q.outgoing) == 0 || len(q.outgoing) == 1 && q.outgoing[0] == id
+	return len(q.voters) == 1 && q.voters[0] == id && noOtherOutgoing
 }
 
 // describe returns a bar chart of the voters' values, followed by the value that a

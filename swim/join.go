@@ -129,7 +129,8 @@ func (p *Pool) checkDuplicate(j *join) {
 // findDuplicate returns the record that lists this node as alive at another address, or
 // nil if there is none. A match by name takes precedence over a match by ID.
 func (j *join) findDuplicate(self *member) *record {
-	if r := j.findRecord(func(r *record) bool { return string(r.Name) == self.Name }); r != nil && r.isLiveElsewhere(self) {
+	hasOwnName := func(r *record) bool { return string(r.Name) == self.Name }
+	if r := j.findRecord(hasOwnName); r != nil && r.isLiveElsewhere(self) {
 		return r
 	}
 	return j.findRecord(func(r *record) bool { return string(r.ID) == self.ID && r.isLiveElsewhere(self) })

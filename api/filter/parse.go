@@ -93,7 +93,8 @@ func (p *parser) acceptSymbol(s string) bool {
 func (p *parser) acceptKeyword(w string) bool {
 	p.skipSpace()
 	rest, ok := strings.CutPrefix(p.text[p.offset:], w)
-	if !ok || rest != "" && (isWordChar(rest[0]) || rest[0] == '.' || rest[0] == '[') {
+	continues := rest != "" && (isWordChar(rest[0]) || rest[0] == '.' || rest[0] == '[')
+	if !ok || continues {
 		return false
 	}
 	p.offset += len(w)
@@ -308,7 +309,8 @@ func (p *parser) parseNumber() string {
 		p.offset++
 		ok = p.scanWhile(isDigit) != "" && ok
 	}
-	if c := p.peek(); !ok || c != 0 && c != ')' && c != '}' && !isSpace(c) {
+	c := p.peek()
+	if delimited := c == 0 || c == ')' || c == '}' || isSpace(c); !ok || !delimited {
 		p.offset = start
 		p.expected("a number (quote any other value that starts with a digit)")
 	}

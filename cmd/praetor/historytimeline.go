@@ -159,7 +159,8 @@ func (t *timeline) addKeyVersions(ctx context.Context, versions []client.KeyVers
 	var newer []client.KeyVersion
 	for len(newer) < len(versions) {
 		write := versions[len(newer):]
-		if end := slices.IndexFunc(write, func(v client.KeyVersion) bool { return v.Index != write[0].Index }); end > 0 {
+		isOtherWrite := func(v client.KeyVersion) bool { return v.Index != write[0].Index }
+		if end := slices.IndexFunc(write, isOtherWrite); end > 0 {
 			write = write[:end]
 		}
 		e := describeWrite(write)
@@ -247,7 +248,8 @@ func (t *timeline) revertiblePrefix(ctx context.Context, write []client.KeyVersi
 	for _, prefix := range []string{common[:strings.LastIndex(common, "/")+1], common} {
 		// A prefix wider than the one listed could include changes that were not shown.
 		listed := len(t.args) == 0 || strings.HasPrefix(prefix, strings.TrimPrefix(t.args[0], "/"))
-		if prefix != "" && listed && slices.ContainsFunc(tracked, func(p client.TrackedPrefix) bool { return strings.HasPrefix(prefix, p.Prefix) }) {
+		covers := func(p client.TrackedPrefix) bool { return strings.HasPrefix(prefix, p.Prefix) }
+		if prefix != "" && listed && slices.ContainsFunc(tracked, covers) {
 			return prefix
 		}
 	}

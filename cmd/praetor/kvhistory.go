@@ -65,8 +65,9 @@ func kvUntrack(ctx context.Context, c *invocation, prefix string, purge bool) er
 		return err
 	}
 	var h client.KeyHistory
+	covers := func(p client.TrackedPrefix) bool { return strings.HasPrefix(prefix, p.Prefix) }
 	// The list is sorted, so a wider prefix, which keeps the history, comes first.
-	if i := slices.IndexFunc(tracked, func(p client.TrackedPrefix) bool { return strings.HasPrefix(prefix, p.Prefix) }); i >= 0 && tracked[i].Prefix == prefix {
+	if i := slices.IndexFunc(tracked, covers); i >= 0 && tracked[i].Prefix == prefix {
 		if h, _, err = c.client.History.Tree(ctx, prefix, client.HistoryOptions{Limit: 1}); err != nil {
 			return err
 		}

@@ -101,8 +101,9 @@ func (o *watchOptions) run(ctx context.Context, c *invocation) error {
 	defer stop()
 	for v, err := range o.states(ctx, c.client) {
 		var apiErr *client.Error
+		permanent := errors.As(err, &apiErr) && apiErr.Status < 500 && apiErr.Status != 429
 		switch {
-		case err != nil && (len(c.args) == 0 || errors.As(err, &apiErr) && apiErr.Status < 500 && apiErr.Status != 429):
+		case err != nil && (len(c.args) == 0 || permanent):
 			return err // retrying would not help, or there is no command to run
 		case err != nil:
 			c.stderr.printf("Watch: %v; retrying\n", err)

@@ -218,7 +218,8 @@ func (g *Guard) identify(ctx context.Context, secret, datacenter string, w *radi
 	unknown := err != nil && s.TokenBySecret(secret, nil) == nil // the token may have just been created
 	// Catch up if the state is older than the TTL, or if the token is unknown and this
 	// datacenter stores global tokens.
-	if (age > g.CachePolicy.TTL || unknown && (g.ReplicateTokens || !g.IsSecondary())) && g.tryCatchUp(ctx) {
+	mayBeOutdated := age > g.CachePolicy.TTL || unknown && (g.ReplicateTokens || !g.IsSecondary())
+	if mayBeOutdated && g.tryCatchUp(ctx) {
 		age = 0
 		_ = g.SetUp(ctx) // Run reports its errors
 		s = g.Store.View().ACL

@@ -83,7 +83,8 @@ func changesNode(old *catalog.Node, r catalog.Registration) bool {
 		return old == nil
 	}
 	n := r.Node
-	return n.ID != "" && n.ID != old.ID || n.Address != old.Address || n.Datacenter != old.Datacenter ||
+	changesID := n.ID != "" && n.ID != old.ID
+	return changesID || n.Address != old.Address || n.Datacenter != old.Datacenter ||
 		!maps.Equal(n.TaggedAddresses, old.TaggedAddresses) || !maps.Equal(n.Meta, old.Meta)
 }
 

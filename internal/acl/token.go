@@ -123,7 +123,8 @@ func (t *Token) validate(s *State) (err error) {
 	if err != nil {
 		return err
 	}
-	if t.Local && slices.ContainsFunc(t.ServiceIdentities, func(i ServiceIdentity) bool { return len(i.Datacenters) > 0 }) {
+	listsDatacenters := func(i ServiceIdentity) bool { return len(i.Datacenters) > 0 }
+	if t.Local && slices.ContainsFunc(t.ServiceIdentities, listsDatacenters) {
 		return errors.New("a service identity cannot specify a list of datacenters on a local token")
 	}
 	if t.Policies, err = completeLinks[*Policy](s, t.Policies); err != nil {

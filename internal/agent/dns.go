@@ -115,7 +115,8 @@ func withoutFailedNodes(instances []catalog.Instance, members []swim.Member, sel
 		return found && !members[n].State.Live() &&
 			slices.ContainsFunc(i.Checks, func(c *catalog.Check) bool { return c.CheckID == catalog.SerfHealth }) // not an external node
 	})
-	if len(live) == 0 && !slices.ContainsFunc(members, func(m swim.Member) bool { return m.State.Live() && m.Name != self }) {
+	isLivePeer := func(m swim.Member) bool { return m.State.Live() && m.Name != self }
+	if len(live) == 0 && !slices.ContainsFunc(members, isLivePeer) {
 		return instances
 	}
 	return live

@@ -159,7 +159,8 @@ func (p keyPool) tally(datacenter string, responses []keyResponse) api.Keyring {
 	}
 	for _, resp := range responses {
 		for key := range out.Keys {
-			if resp.Err == "" && !slices.ContainsFunc(resp.Keys, func(k keyring.Key) bool { return k.Encode() == key }) {
+			isKey := func(k keyring.Key) bool { return k.Encode() == key }
+			if resp.Err == "" && !slices.ContainsFunc(resp.Keys, isKey) {
 				out.Lacking[key] = append(out.Lacking[key], resp.name)
 			}
 		}

@@ -83,7 +83,8 @@ func (a agentAPI) Self() api.Self {
 		self.Coord = &coord
 	}
 	members := a.lan.Members()
-	if i, ok := slices.BinarySearchFunc(members, c.Node.Name, func(m swim.Member, name string) int { return strings.Compare(m.Name, name) }); ok {
+	byName := func(m swim.Member, name string) int { return strings.Compare(m.Name, name) }
+	if i, ok := slices.BinarySearchFunc(members, c.Node.Name, byName); ok {
 		self.Member = apiMember(members[i])
 	}
 	return self

@@ -35,7 +35,7 @@ func scanValue(b []byte) (n, maxDepth int) {
 		case c == '{' || c == '[':
 			depth++
 			maxDepth = max(maxDepth, depth)
-		case depth == 0 && (c == ',' || c == ':' || c == '}' || c == ']'):
+		case depth == 0 && endsValue(c):
 			return n, maxDepth
 		case c == '}' || c == ']':
 			depth--
@@ -43,6 +43,9 @@ func scanValue(b []byte) (n, maxDepth int) {
 	}
 	return n, maxDepth
 }
+
+// endsValue reports whether c is punctuation that can follow a JSON value.
+func endsValue(c byte) bool { return c == ',' || c == ':' || c == '}' || c == ']' }
 
 // Elements iterates over the quoted names and the values of an object, or over the values
 // of a list, whose names are nil. b must be valid JSON without surrounding white space.

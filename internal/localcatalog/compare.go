@@ -151,10 +151,10 @@ func (s *State) adoptStatuses(now time.Duration, remote []*catalog.Check) {
 // while a delayed output change is pending.
 func (s *State) matchesCatalog(c *check, entry *catalog.Check) bool {
 	want := s.catalogCheck(c)
+	outputMatches := want.Output == entry.Output || c.timers.flush != never
 	return want.Name == entry.Name && want.Status == entry.Status && want.Notes == entry.Notes &&
 		want.ServiceID == entry.ServiceID && want.Type == entry.Type &&
-		want.Interval == entry.Interval && want.Timeout == entry.Timeout &&
-		(want.Output == entry.Output || c.timers.flush != never)
+		want.Interval == entry.Interval && want.Timeout == entry.Timeout && outputMatches
 }
 
 // catalogCheck returns the desired catalog entry for c.

@@ -74,8 +74,8 @@ func (s *State) Health(serviceID string) string {
 // is neither critical nor in maintenance.
 func (s *State) IsUp(instance *catalog.Service) bool {
 	svc, health := s.liveService(instance.ID), s.Health(instance.ID)
-	return svc != nil && svc.spec.Address == instance.Address && svc.spec.Port == instance.Port &&
-		(health == catalog.Passing || health == catalog.Warning)
+	unchanged := svc != nil && svc.spec.Address == instance.Address && svc.spec.Port == instance.Port
+	return unchanged && (health == catalog.Passing || health == catalog.Warning)
 }
 
 // clone returns a copy of c that shares no mutable memory with it.

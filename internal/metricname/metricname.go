@@ -67,7 +67,8 @@ func Prometheus(name string) string {
 		name = "_" + name
 	}
 	return strings.Map(func(r rune) rune {
-		if 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' {
+		isLetter := 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z'
+		if isLetter || '0' <= r && r <= '9' {
 			return r
 		}
 		return '_'
@@ -91,7 +92,8 @@ func (r Rules) Apply(name string) string {
 	}
 	allowed, longest := r.Default, 0
 	for _, f := range r.Filters {
-		if f != "" && strings.HasPrefix(name, f[1:]) && (len(f) > longest || len(f) == longest && f[0] == '-') {
+		matches := f != "" && strings.HasPrefix(name, f[1:])
+		if matches && (len(f) > longest || len(f) == longest && f[0] == '-') {
 			allowed, longest = f[0] == '+', len(f)
 		}
 	}

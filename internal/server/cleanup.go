@@ -52,7 +52,8 @@ func (s *Server) abortIdleRestore(now time.Duration) {
 	// A complete backup (one with a checksum) is not idle while this server is still
 	// loading it.
 	isLoading := b != nil && b.Checksum != nil && s.machine.LoadedBackup.Backup != b
-	if u == nil && b == nil || u != progress.upload || b != progress.backup || isLoading {
+	advanced := u != progress.upload || b != progress.backup
+	if u == nil && b == nil || advanced || isLoading {
 		*progress = restoreProgress{upload: u, backup: b, since: now}
 		return
 	}

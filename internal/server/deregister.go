@@ -109,8 +109,9 @@ func (s *Server) checkTxnDeletions(kind state.CommandKind, payload []byte) (errs
 				errs = append(errs, state.OpError{Op: i, What: err.Error()})
 			}
 		}
+		deletes := op.Verb == state.VerbDelete || op.Verb == state.VerbDeleteCAS
 		// Skip everything but the deletion of a whole node.
-		if op.Row == nil || op.Verb != state.VerbDelete && op.Verb != state.VerbDeleteCAS || op.Row.Service != nil || len(op.Row.Checks) > 0 {
+		if op.Row == nil || !deletes || op.Row.Service != nil || len(op.Row.Checks) > 0 {
 			continue
 		}
 		name := op.Row.Node.Node

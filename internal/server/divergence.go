@@ -90,7 +90,8 @@ func (s *Server) receiveRaft(now time.Duration, a arrival) {
 	switch b := m.Body.(type) {
 	case raft.VoteRequest:
 		s.raft.Receive(now, *m)
-		if !b.Pre && s.raft.Leader() == "" && m.Term == s.raft.Term() && (c.term != m.Term || !c.leading) {
+		metLeader := c.term == m.Term && c.leading
+		if !b.Pre && s.raft.Leader() == "" && m.Term == s.raft.Term() && !metLeader {
 			s.meet(now, m, false)
 		}
 		return
@@ -120,8 +121,8 @@ func (s *Server) receiveRaft(now time.Duration, a arrival) {
 // reports whether Raft may receive all of m.
 func (s *Server) meet(now time.Duration, m *raft.Message, leading bool) bool {
 	c, empty := &s.divergence.own, s.raft.LastIndex() == 0
-	if s.cfg.Level < comparisonLevel || m.To != s.cfg.ID || m.Term < s.raft.Term() ||
-		m.Cluster != s.raft.Cluster() && !empty {
+	foreign := m.Cluster != s.raft.Cluster() && !empty
+	if s.cfg.Level < comparisonLevel || m.To != s.cfg.ID || m.Term < s.raft.Term() || foreign {
 		return true // there is no comparison, or Raft rejects the message
 	}
 	if c.leader != m.From || c.term != m.Term {
@@ -248,7 +249,8 @@ func (s *Server) acceptLeader(now time.Duration, v verdict, canCompare bool) {
 	d, c := &s.divergence, &s.divergence.own
 	held := c.held
 	c.verdict, c.held, c.nextAt = v, nil, now
-	d.unproven = canCompare && (d.unproven || v == incomparable && (!d.compared || d.log.index > 0))
+	inDoubt := v == incomparable && (!d.compared || d.log.index > 0)
+	d.unproven = canCompare && (d.unproven || inDoubt)
 	d.log, d.compared = difference{}, true
 	if !canCompare {
 		d.state = difference{}

@@ -61,7 +61,11 @@ func later(a, b epochReport) epochReport {
 
 // holdsBack reports whether a server whose log is in the given epoch must not campaign or serve.
 func (e *epochEvidence) holdsBack(own raft.Epoch, hasLeader bool) bool {
-	return !hasLeader && (e.voter.epoch > own || !e.hadLeader && !e.allVoters && e.latest().epoch > own)
+	if hasLeader {
+		return false
+	}
+	trustsAnyServer := !e.hadLeader && !e.allVoters
+	return e.voter.epoch > own || trustsAnyServer && e.latest().epoch > own
 }
 
 // hasVoter reports whether match holds for a current or former voter.

@@ -106,7 +106,8 @@ func (s *Server) finishLeave(r state.Result) {
 // cluster or is the only server in its cluster.
 func (s *Server) isAlone() bool {
 	c := s.raft.Config()
-	return !s.inCluster() || len(c.Voters) == 1 && len(c.Learners) == 0 && c.IsVoter(s.cfg.ID) && s.raft.Committed() >= s.raft.ConfigIndex()
+	onlyServer := len(c.Voters) == 1 && len(c.Learners) == 0 && c.IsVoter(s.cfg.ID)
+	return !s.inCluster() || onlyServer && s.raft.Committed() >= s.raft.ConfigIndex()
 }
 
 // handleLeaveResponse processes the response to l.command and reports whether this
@@ -154,7 +155,8 @@ func (s *Server) nextToRemove(h Health) raft.NodeID {
 	}
 	var failed []raft.NodeID
 	for _, sh := range h.Servers {
-		if sh.Voter && sh.ID != s.cfg.ID && (sh.Gossip == "failed" || sh.Gossip == "left") && !sh.Healthy {
+		down := sh.Gossip == "failed" || sh.Gossip == "left"
+		if sh.Voter && sh.ID != s.cfg.ID && down && !sh.Healthy {
 			failed = append(failed, sh.ID)
 		}
 	}

@@ -323,8 +323,8 @@ func (s *Server) endRecovery(outcome RecoveryOutcome) { s.recovery, s.out.Recove
 func (s *Server) recoveredServers() (names []string) {
 	for _, m := range s.Pool.Members() {
 		a := agenttags.ParseAgent(m)
-		if a.Server && a.Cluster == s.raft.Cluster() && a.Epoch > s.raft.Epoch() && !m.State.Gone() &&
-			(m.State.Live() || s.cfg.Recovery.RequestedUnix <= a.Epoch.Unix()) {
+		recovered := a.Server && a.Cluster == s.raft.Cluster() && a.Epoch > s.raft.Epoch() && !m.State.Gone()
+		if recovered && (m.State.Live() || s.cfg.Recovery.RequestedUnix <= a.Epoch.Unix()) {
 			names = append(names, m.Name)
 		}
 	}
@@ -340,7 +340,8 @@ func (s *Server) updateAbstention(now time.Duration) {
 		s.discoveryDeadline = 0
 	}
 	missed := s.missedRecovery()
-	s.raft.Abstain(missed || s.discoveryDeadline > 0 || s.isSurveying() || s.loading.task != nil && s.loading.task != s.backupLoad)
+	loadsSnapshot := s.loading.task != nil && s.loading.task != s.backupLoad
+	s.raft.Abstain(missed || s.discoveryDeadline > 0 || s.isSurveying() || loadsSnapshot)
 	if missed {
 		s.raft.StepDown(now) // ends a campaign; a leader has never missed a recovery
 	}

@@ -43,7 +43,8 @@ const (
 func (s *Server) wantsStateCheck() bool {
 	d, h := &s.divergence, &s.divergence.hashes
 	busy := h.hashing || h.pending && h.own.At.Term == d.own.term
-	return (!h.completedRound || d.suspect()) && !busy && d.own.accepted() && s.machine.View.Term == uint64(d.own.term)
+	unverified := !h.completedRound || d.suspect()
+	return unverified && !busy && d.own.accepted() && s.machine.View.Term == uint64(d.own.term)
 }
 
 // maybeStartStateCheck starts a round on the leader if one is due or req needs one.

@@ -94,9 +94,10 @@ func (ci *ClusterIdentity) mayAdvance(epoch raft.Epoch, servers []gossipServer) 
 		is := func(match func(gossipServer) bool) bool {
 			return slices.ContainsFunc(servers, func(s gossipServer) bool { return s.ID == known.ID && match(s) })
 		}
+		inEpoch := func(s gossipServer) bool { return s.Identity == agenttags.Identity{Cluster: ci.Cluster, Epoch: epoch} }
 		if is(ci.isOwnLiveServer) {
 			live++
-		} else if is(func(s gossipServer) bool { return s.Identity == agenttags.Identity{Cluster: ci.Cluster, Epoch: epoch} }) {
+		} else if is(inEpoch) {
 			return true
 		}
 	}
@@ -196,7 +197,8 @@ type Strangers struct {
 func (ci *ClusterIdentity) strangers(servers []gossipServer, file string) (found Strangers) {
 	hasOwn := slices.ContainsFunc(servers, ci.isOwnLiveServer)
 	i := slices.IndexFunc(servers, func(s gossipServer) bool {
-		return s.isLive() && s.Cluster != 0 && (s.Cluster != ci.Cluster || s.Epoch < ci.Epoch && !hasOwn)
+		foreign := s.Cluster != ci.Cluster || s.Epoch < ci.Epoch && !hasOwn
+		return s.isLive() && s.Cluster != 0 && foreign
 	})
 	if ci.Cluster == 0 || i < 0 {
 		return found

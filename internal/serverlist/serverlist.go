@@ -37,6 +37,7 @@ func (l *List) Update(members []swim.Member, datacenter, clientID string) {
 	var own, fallback, failed []netip.AddrPort
 	l.hasUnclusteredServer = false
 	for _, s := range servers {
+		sameCluster := s.Cluster == l.OwnCluster.Cluster && (s.Cluster != 0 || !s.HasClusterTag)
 		switch {
 		case l.OwnCluster.isOwnLiveServer(s) && s.deniesAlone():
 			fallback = append(fallback, s.Agent.Addr)
@@ -47,7 +48,7 @@ func (l *List) Update(members []swim.Member, datacenter, clientID string) {
 			fallback = append(fallback, s.Agent.Addr)
 		case s.isLive() && s.Cluster == 0:
 			l.hasUnclusteredServer = true
-		case s.State == swim.Dead && s.Agent.Addr.IsValid() && s.Cluster == l.OwnCluster.Cluster && (s.Cluster != 0 || !s.HasClusterTag):
+		case s.State == swim.Dead && s.Agent.Addr.IsValid() && sameCluster:
 			failed = append(failed, s.Agent.Addr)
 		}
 	}

@@ -146,7 +146,8 @@ func (m *backupMerger) mergeQueries() error {
 	shouldRemove := func(q *catalog.Query) bool { return q.Session == "" }
 	shouldRestore := func(q *catalog.Query) bool {
 		existing, _ := current.Query(q.ID, nil)
-		return (existing == nil || existing.ID != q.ID || shouldRemove(existing)) && (q.Session == "" || m.kvTxn().HasSession(q.Session))
+		replaceable := existing == nil || existing.ID != q.ID || shouldRemove(existing)
+		return replaceable && (q.Session == "" || m.kvTxn().HasSession(q.Session))
 	}
 	saved, _ := backup.Queries(nil)
 	for _, q := range saved {

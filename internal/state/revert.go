@@ -139,7 +139,8 @@ func FirstLocked(keys *kv.State, changes []RevertChange) *kv.Entry {
 // revert applies a RevertCommand or a RevertUnlockedCommand. No transaction may be open.
 func (s *stores) revert(r Revert, onlyUnlocked bool) (ok bool, err error) {
 	changes, last, err := s.historyState.planRevert(s.kvState, s.stamp.Index-1, r)
-	if err != nil || r.CAS != 0 && last > r.CAS || onlyUnlocked && FirstLocked(s.kvState, changes) != nil {
+	casFails := r.CAS != 0 && last > r.CAS
+	if err != nil || casFails || onlyUnlocked && FirstLocked(s.kvState, changes) != nil {
 		return false, err
 	}
 	for _, c := range changes {

@@ -207,7 +207,9 @@ func CheckState(state io.Reader) error { return CheckStateFor(state, NewestLevel
 // level.
 func CheckStateFor(state io.Reader, level Level) error {
 	_, version, err := readViewHeader(state)
-	if err == nil && (version >= viewVersionWithHistory && level < HistoryLevel || version >= viewVersionWithSecurity && level < SecurityLevel) {
+	tooNew := version >= viewVersionWithHistory && level < HistoryLevel ||
+		version >= viewVersionWithSecurity && level < SecurityLevel
+	if err == nil && tooNew {
 		return errors.New("the snapshot is a server's own file, in a format that this cluster does not use yet; upgrade all servers and enable history on them, or restore a file from 'praetor snapshot save'")
 	}
 	if err == nil && version >= viewVersionWithACL && level < ACLLevel {

@@ -111,7 +111,9 @@ func (d *Directory) Bind(name string, unixMilli int64) {
 	var found agenttags.Identity
 	// Find the cluster that uses the name, preferring live members to failed ones.
 	for _, m := range d.members {
-		if a := agenttags.ParseAgent(m); dc.hasName(a.Datacenter) && a.Cluster != 0 && !m.State.Gone() && (found.Cluster == 0 || m.State.Live()) {
+		a := agenttags.ParseAgent(m)
+		claims := dc.hasName(a.Datacenter) && a.Cluster != 0 && !m.State.Gone()
+		if claims && (found.Cluster == 0 || m.State.Live()) {
 			found = a.Identity
 		}
 	}
@@ -151,7 +153,8 @@ func (d *Directory) AbsentServers() (members []swim.Member) {
 // It reports whether the server was found.
 func (d *Directory) ForgetServer(server string) (found bool) {
 	for _, dc := range d.sortedDatacenters() {
-		if i := slices.IndexFunc(dc.Servers, func(s Server) bool { return strings.EqualFold(s.Name, server) }); i >= 0 && !dc.inGossip {
+		hasName := func(s Server) bool { return strings.EqualFold(s.Name, server) }
+		if i := slices.IndexFunc(dc.Servers, hasName); i >= 0 && !dc.inGossip {
 			dc.setServers(slices.Delete(slices.Clone(dc.Servers), i, i+1))
 			found = true
 		}

@@ -136,7 +136,8 @@ func (d *Directory) Peers(includeFailed bool) (peers []Peer) {
 	members := slices.DeleteFunc(slices.Clone(d.members), func(m swim.Member) bool { return m.State.Gone() || !includeFailed && !m.State.Live() })
 	for _, m := range append(members, d.ServersOutsidePool()...) {
 		p := peerOf(m)
-		if p.Addr.IsValid() && !d.isLocal(p.Datacenter) && !slices.ContainsFunc(peers, func(q Peer) bool { return q.Addr == p.Addr }) {
+		hasAddr := func(q Peer) bool { return q.Addr == p.Addr }
+		if p.Addr.IsValid() && !d.isLocal(p.Datacenter) && !slices.ContainsFunc(peers, hasAddr) {
 			peers = append(peers, p)
 		}
 	}
@@ -176,7 +177,8 @@ func (d *Directory) RecordNoResponse(addr netip.AddrPort) {
 // server accepts the other's cluster. It reports whether it merged them.
 func (d *Directory) Receive(m Message) bool {
 	fromLocal := d.isLocal(m.Datacenter)
-	if d.leftPool || d.Self.Cluster == 0 || m.Cluster == 0 || m.Datacenter == "" || fromLocal && m.Cluster != d.Self.Cluster {
+	claimsOwnName := fromLocal && m.Cluster != d.Self.Cluster
+	if d.leftPool || d.Self.Cluster == 0 || m.Cluster == 0 || m.Datacenter == "" || claimsOwnName {
 		return false
 	}
 	if !fromLocal && d.CheckCaller(m.Datacenter, m.Cluster) != nil {

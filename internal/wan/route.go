@@ -60,7 +60,8 @@ var ErrMissedRecovery = errors.New("its running servers have missed a recovery; 
 // datacenter's name receive no requests.
 func (d *Directory) UnacceptedReason(name string) error {
 	dc := d.getOrAdd(name)
-	if dc.Epoch > 0 && !slices.ContainsFunc(d.sightings, func(s observation) bool { return dc.hasName(s.Datacenter) && s.Cluster != dc.Cluster }) {
+	isOtherCluster := func(s observation) bool { return dc.hasName(s.Datacenter) && s.Cluster != dc.Cluster }
+	if dc.Epoch > 0 && !slices.ContainsFunc(d.sightings, isOtherCluster) {
 		return ErrMissedRecovery
 	}
 	return fmt.Errorf("this name is used by a cluster that has not been accepted; "+

@@ -21,7 +21,8 @@ func (c *aliasChecker) Sampled(a Agent) {
 			continue
 		}
 		target, want := chk.Definition.Probe.Target, catalog.Critical
-		if target == "" || slices.ContainsFunc(a.Services(), func(s localcatalog.ServiceState) bool { return s.Service.ID == target }) {
+		isTarget := func(s localcatalog.ServiceState) bool { return s.Service.ID == target }
+		if target == "" || slices.ContainsFunc(a.Services(), isTarget) {
 			want = catalog.Passing
 		}
 		for _, other := range checks {

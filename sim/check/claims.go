@@ -69,7 +69,9 @@ func (v *memberView) apply(state swim.State, claim swim.Statement) {
 		state = swim.Suspect // another member's report only starts a suspicion
 	}
 	supersedes := incarnation > v.incarnation || incarnation == v.incarnation && state > v.state
-	if !v.known && state == swim.Alive || v.known && supersedes && (state != swim.Suspect || v.state.Live()) {
+	joins := !v.known && state == swim.Alive
+	changes := v.known && supersedes && (state != swim.Suspect || v.state.Live())
+	if joins || changes {
 		*v = memberView{v.name, true, state, incarnation, v.addr, true}
 		if state == swim.Alive {
 			v.addr = claim.Addr
@@ -207,7 +209,9 @@ func (c *claimChecker) Sampled(a Agent) {
 			continue
 		}
 		last, known := c.gossip.lastReport(a, m.Name)
-		if !known || last.reaped || last.state != m.State && !(last.state.Live() && m.State.Live()) || m.State.Live() && !sameMetadata(last.member, m) {
+		stateDiffers := last.state != m.State && !(last.state.Live() && m.State.Live())
+		reported := known && !last.reaped && !stateDiffers
+		if !reported || m.State.Live() && !sameMetadata(last.member, m) {
 			c.Fail(ruleMemberList, hostNames(a.Host(), h), "%s lists %+v, but its last event reported %+v", a.Host().Name(), m, last.member)
 		}
 		// A restarted agent may reuse an incarnation, and a suspicion carries no

@@ -73,7 +73,8 @@ const (
 // Answered checks the latency of a client's write to its own datacenter.
 func (c *datacenterChecker) Answered(op *history.Op, a Agent) {
 	completed := op.Outcome == history.Acked || op.Outcome == history.Unmet
-	if a == nil || a.Host().Datacenter() == "" || !op.Kind.Writes() || op.Datacenter != "" || completed && op.End-op.Begin < localWriteLimit {
+	inTime := completed && op.End-op.Begin < localWriteLimit
+	if a == nil || a.Host().Datacenter() == "" || !op.Kind.Writes() || op.Datacenter != "" || inTime {
 		return
 	}
 	for _, h := range c.Hosts() {

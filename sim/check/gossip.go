@@ -69,7 +69,8 @@ func (c *gossipChecker) checkIncarnation(a Agent, subject Host, m swim.Member) {
 // only if it is running; otherwise an outdated member list has resurrected it.
 func (c *gossipChecker) checkRejoin(a Agent, subject Host, e swim.Event) {
 	prev, known := c.lastReport(a, subject.Name())
-	if e.Kind != swim.Joined || !known || prev.id != e.Member.ID || prev.state != swim.Dead && prev.state != swim.Left {
+	wasDown := prev.state == swim.Dead || prev.state == swim.Left
+	if e.Kind != swim.Joined || !known || prev.id != e.Member.ID || !wasDown {
 		return
 	}
 	if m := e.Member; m.Incarnation <= prev.incarnation && !(prev.reaped && subject.Agent() != nil) {

@@ -20,10 +20,17 @@ func (s *lockStep) checkValueStored() {
 	if e == nil || e.LockIndex == 0 {
 		return
 	}
-	succeeds := s.cmd.Op == kv.OpSet ||
-		s.cmd.Op == kv.OpCAS && s.cmd.CAS == old.ModifyIndex ||
-		s.cmd.Op == kv.OpAcquire && e.Session == s.cmd.Session ||
-		s.cmd.Op == kv.OpRelease && old.Session == s.cmd.Session
+	succeeds := false
+	switch s.cmd.Op {
+	case kv.OpSet:
+		succeeds = true
+	case kv.OpCAS:
+		succeeds = s.cmd.CAS == old.ModifyIndex
+	case kv.OpAcquire:
+		succeeds = e.Session == s.cmd.Session
+	case kv.OpRelease:
+		succeeds = old.Session == s.cmd.Session
+	}
 	if succeeds && (e.Flags != s.cmd.Flags || !bytes.Equal(e.Value, s.cmd.Value)) {
 		s.Fail(ruleAdvisory, nil, "index %d writes %q with flags %d, but %s has %q with flags %d", s.index(), s.cmd.Value, s.cmd.Flags, e.Key, e.Value, e.Flags)
 	}

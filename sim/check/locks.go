@@ -113,8 +113,9 @@ func (s *lockStep) checkSessions() {
 // checkLostLock checks the state of a key whose holder was invalidated.
 func (s *lockStep) checkLostLock(sess *kv.Session, key string) {
 	e, _ := s.next.KV.Get(key, nil)
-	wrong := sess.Behavior == kv.BehaviorDelete && e != nil || sess.Behavior == kv.BehaviorRelease && (e == nil || e.Session != "")
-	if wrong {
+	notDeleted := sess.Behavior == kv.BehaviorDelete && e != nil
+	notReleased := sess.Behavior == kv.BehaviorRelease && (e == nil || e.Session != "")
+	if notDeleted || notReleased {
 		s.Fail(ruleBehavior, nil, "session %s with behavior %s was invalidated at index %d, but %s is %+v", sess.ID, sess.Behavior, s.index(), key, e)
 	}
 	d, delayed := s.next.KV.Delay(key)

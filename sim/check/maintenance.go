@@ -114,7 +114,8 @@ func (c *maintenanceChecker) checkVoters(leader Agent, st *server.Status) {
 		case h.Group() != leader.Host().Group() || !known || m.ID != string(h.ID()):
 		case inConfig && m.State.Gone():
 			problem = "has left"
-		case a == nil || a.Server() == nil || m.State != swim.Alive || h.Demoted() || c.disks.clusterOf(a) != 0 && c.disks.clusterOf(a) != st.Cluster:
+		case a == nil || a.Server() == nil || m.State != swim.Alive || h.Demoted():
+		case c.disks.clusterOf(a) != 0 && c.disks.clusterOf(a) != st.Cluster:
 		case !st.Config.IsVoter(h.ID()):
 			problem = "is running"
 		case p.Addr != agenttags.ParseAgent(m).Addr.String():

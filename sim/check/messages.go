@@ -95,7 +95,9 @@ func (c *messageChecker) matchesLog(st *server.Status, disk *expectedDisk, m *ra
 	log, current := &disk.written, m.Term == st.Term
 	switch b := m.Body.(type) {
 	case raft.VoteRequest:
-		campaigning := b.Pre && st.Role == raft.PreCandidate && m.Term == st.Term+1 && len(disk.pending) == 0 || !b.Pre && st.Role == raft.Candidate && current
+		seeksPreVotes := b.Pre && st.Role == raft.PreCandidate && m.Term == st.Term+1 && len(disk.pending) == 0
+		seeksVotes := !b.Pre && st.Role == raft.Candidate && current
+		campaigning := seeksPreVotes || seeksVotes
 		return !campaigning || b.LastIndex == log.Last() && b.LastTerm == log.lastTerm()
 	case raft.AppendRequest:
 		inLog := b.PrevIndex == 0 || log.contains(raft.Entry{Index: b.PrevIndex, Term: b.PrevTerm})

@@ -144,7 +144,8 @@ func (c *storeChecker) Result(a Agent, command []byte, got state.Result) {
 	for i := len(r.results) - 1; i > 0 && r.results[i].Index >= got.Index; i-- {
 		want := r.results[i]
 		logged, _, _ := state.Unstamp(log[i-1].Data)
-		if want.Index == got.Index && bytes.Equal(logged, command) && (want.OK != got.OK || want.Err != got.Err || !bytes.Equal(want.Data, got.Data)) {
+		sameEntry := want.Index == got.Index && bytes.Equal(logged, command)
+		if sameEntry && (want.OK != got.OK || want.Err != got.Err || !bytes.Equal(want.Data, got.Data)) {
 			c.Fail(ruleMatchesReplay, hostNames(a.Host()), "entry %d has the result %+v, but its client received %+v", raft.Index(i), model.OutcomeOf(want), model.OutcomeOf(got))
 		}
 	}

@@ -43,6 +43,7 @@ type Use struct {
 // Used checks an agent's authorization decision.
 func (c *Checkers) Used(h Host, u Use) {
 	w, maxCacheAge := c.World, u.Trust.TTL+u.Trust.TTL/10 // allow for clock drift
+	mustKnow := u.Current && u.Begin > u.Revoked || u.Trust.Down == acl.DownDeny && u.Begin > u.Revoked+maxCacheAge
 	switch rejectedAt, hasRejected := u.rejectedAt[h.Name()]; {
 	case (u.Known || !u.Revoking && u.Current) && u.Allowed != u.allows(u.Question):
 		w.Fail(ruleTokenPermissions, hostNames(h), "%s requests %v (recursive: %v) and gets allowed=%v, contrary to its rules: %s", u.Secret, u.Question, u.Tree, u.Allowed, u.formatRules())
@@ -54,7 +55,7 @@ func (c *Checkers) Used(h Host, u Use) {
 	case !u.Allowed:
 	case hasRejected && u.Begin > rejectedAt:
 		w.Fail(ruleStaysRevoked, hostNames(h), "%s rejected %s at %.6fs, but now accepts it", h.Name(), u.Secret, rejectedAt.Seconds())
-	case u.Revoked > 0 && (u.Current && u.Begin > u.Revoked || u.Trust.Down == acl.DownDeny && u.Begin > u.Revoked+maxCacheAge):
+	case u.Revoked > 0 && mustKnow:
 		w.Fail(ruleRevoked, hostNames(h), "%s was revoked at %.6fs, but %s accepts a request that started at %.6fs; the TTL is %v", u.Secret, u.Revoked.Seconds(), h.Name(), u.Begin.Seconds(), u.Trust.TTL)
 	}
 }

@@ -92,7 +92,8 @@ func removeOps(ops []Op, drop []bool) (rest []Op, ok bool) {
 	}
 	for i, op := range ops {
 		expectsRemovedWrite := op.Kind == CAS && indexes[op.Want]
-		if op.Kind == Get && op.Index > 0 && values[op.Value] || expectsRemovedWrite && op.Failed && op.Want > 0 {
+		readsRemovedWrite := op.Kind == Get && op.Index > 0 && values[op.Value]
+		if readsRemovedWrite || expectsRemovedWrite && op.Failed && op.Want > 0 {
 			drop[i] = true
 		}
 		if !drop[i] {
@@ -103,7 +104,8 @@ func removeOps(ops []Op, drop []bool) (rest []Op, ok bool) {
 	for _, r := range rest {
 		from, to, needed := h.implicitDependency(r)
 		for i, w := range ops {
-			if drop[i] && w.modifies() && (needed == anyWrite || needed == w.Kind) && w.Return >= from && w.Call <= to {
+			isNeededKind := needed == anyWrite || needed == w.Kind
+			if drop[i] && w.modifies() && isNeededKind && w.Return >= from && w.Call <= to {
 				return nil, false
 			}
 		}

@@ -130,7 +130,8 @@ func (s *State) deregister(d catalog.Deregistration) {
 	node := foldCase(d.Node)
 	wholeNode := d.ServiceID == "" && d.CheckID == ""
 	for _, c := range s.checksOn(node) {
-		if wholeNode || d.ServiceID != "" && c.ServiceID == d.ServiceID || d.ServiceID == "" && c.CheckID == d.CheckID {
+		named := d.ServiceID != "" && c.ServiceID == d.ServiceID || d.ServiceID == "" && c.CheckID == d.CheckID
+		if wholeNode || named {
 			s.noteCheck(c, c.Status, "")
 			delete(s.checks, newRowKey(node, c.CheckID))
 		}
@@ -180,7 +181,8 @@ func (s *State) setQuery(op catalog.Op, q catalog.Query) Status {
 	old := s.queries[id]
 	collides := func(other string, o *catalog.Query) bool {
 		sameName := foldCase(o.Name) == foldCase(q.Name) && (q.Name != "" || q.Template.Type != "" && o.Template.Type != "")
-		return other != id && (sameName || foldCase(q.Name) == other || old == nil && foldCase(o.Name) == id)
+		nameIsID := foldCase(q.Name) == other || old == nil && foldCase(o.Name) == id
+		return other != id && (sameName || nameIsID)
 	}
 	switch {
 	case q.Session != "" && s.sessions[q.Session] == nil:

@@ -29,7 +29,10 @@ type keyChange struct {
 }
 
 func sameValue(a, b *kv.Entry) bool {
-	return a == b || a != nil && b != nil && a.Flags == b.Flags && bytes.Equal(a.Value, b.Value)
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a.Flags == b.Flags && bytes.Equal(a.Value, b.Value)
 }
 
 func (s *State) noteKey(key string, before, after *kv.Entry) {
@@ -174,7 +177,8 @@ func (h *historyModel) restore(backup, v *state.View, s *State) {
 	// The model does not specify the steps in which a restore changes the catalog, so it
 	// accepts the real events.
 	health := readHealth(v)
-	if slices.ContainsFunc(health.truncated, func(t state.Truncation) bool { return t.Index == index && t.Reason == "restore" }) {
+	isThisRestore := func(t state.Truncation) bool { return t.Index == index && t.Reason == "restore" }
+	if slices.ContainsFunc(health.truncated, isThisRestore) {
 		h.health = health.byStream() // the cluster is younger than the backup
 		return
 	}

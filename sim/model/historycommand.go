@@ -102,7 +102,8 @@ func (h *historyModel) apply(s *State, c *HistoryCommand, before *state.View, go
 // The real state may refuse if its history is incomplete, but must never guess.
 func (h *historyModel) revert(s *State, c *HistoryCommand, before *state.View, got Status) Status {
 	truncated := len(first(before.KeyHistory(c.Key, c.Recurse, state.HistoryQuery{Limit: 1}, nil)).Truncated) > 0
-	if !h.trackedAt(c.Key, s.index) || c.To == 0 || c.To >= s.index || got == Refused && (truncated || !h.trackedAt(c.Key, c.To)) {
+	valid := h.trackedAt(c.Key, s.index) && c.To != 0 && c.To < s.index
+	if !valid || got == Refused && (truncated || !h.trackedAt(c.Key, c.To)) {
 		return Refused
 	}
 	past, lastChange := map[string]*kv.Entry{}, h.restoredAt

@@ -131,7 +131,8 @@ func nodeReads() []Read {
 			return v.Catalog.NodeByIDPrefix(prefix, w)
 		},
 		func(s *State, prefix string) *catalog.Node {
-			if found := selectRows(s.nodes, func(_ string, n *catalog.Node) bool { return strings.HasPrefix(foldCase(n.ID), foldCase(prefix)) }); len(found) == 1 {
+			hasPrefix := func(_ string, n *catalog.Node) bool { return strings.HasPrefix(foldCase(n.ID), foldCase(prefix)) }
+			if found := selectRows(s.nodes, hasPrefix); len(found) == 1 {
 				return found[0]
 			}
 			return nil

@@ -154,7 +154,8 @@ func (s *State) restoreQuery(q *catalog.Query) {
 	for _, other := range selectRows(s.queries, nil) {
 		catchAll := q.Name == "" && q.Template.Type != "" && other.Name == "" && other.Template.Type != ""
 		nameIsID := foldCase(q.Name) == foldCase(other.ID) || foldCase(other.Name) == foldCase(q.ID)
-		if catchAll || nameIsID || foldCase(other.ID) == foldCase(q.ID) || q.Name != "" && foldCase(other.Name) == foldCase(q.Name) {
+		sameName := q.Name != "" && foldCase(other.Name) == foldCase(q.Name)
+		if catchAll || nameIsID || foldCase(other.ID) == foldCase(q.ID) || sameName {
 			return
 		}
 	}

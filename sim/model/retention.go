@@ -120,7 +120,11 @@ func (l realLog) byStream() streams {
 // reportsLoss reports whether a truncation covers r.
 func (l realLog) reportsLoss(r record) bool {
 	return slices.ContainsFunc(l.truncated, func(t state.Truncation) bool {
-		return t.Index >= r.Index && (strings.HasPrefix(r.Key, t.Subject) || r.Key == "" && (strings.EqualFold(t.Subject, r.subject()) || t.Subject == r.group()))
+		if t.Index < r.Index {
+			return false
+		}
+		coversHealth := r.Key == "" && (strings.EqualFold(t.Subject, r.subject()) || t.Subject == r.group())
+		return strings.HasPrefix(r.Key, t.Subject) || coversHealth
 	})
 }
 

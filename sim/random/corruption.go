@@ -37,7 +37,8 @@ func (r *randomScenario) addServerFault(rng *rand.Rand) {
 		r.at(start, "crash %s", n)
 		r.at(end, "crash %s", n)
 		r.at(end, "replace %s", n)
-		if rng.IntN(2) == 0 && !slices.ContainsFunc(r.timedLines, func(l timedLine) bool { return strings.HasPrefix(l.text, "move") }) {
+		isMove := func(l timedLine) bool { return strings.HasPrefix(l.text, "move") }
+		if rng.IntN(2) == 0 && !slices.ContainsFunc(r.timedLines, isMove) {
 			r.at(end, "move %s", n) // two machines share the name until the old one is detected as failed
 		}
 		r.at(end, "restart %s", n)

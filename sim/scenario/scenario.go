@@ -178,13 +178,14 @@ func cleanLine(line string) string {
 	quoted := false
 	for i, c := range b {
 		startsWord := i == 0 || b[i-1] == ' '
+		endsWord := i+1 == len(b) || b[i+1] == ' ' || b[i+1] == '\t'
 		switch {
 		case c == '"':
 			quoted = !quoted && startsWord
 		case quoted:
 		case c == '\t':
 			b[i] = ' '
-		case c == '#' && startsWord && (i == 0 || i+1 == len(b) || b[i+1] == ' ' || b[i+1] == '\t'):
+		case c == '#' && startsWord && (i == 0 || endsWord):
 			return strings.TrimSpace(string(b[:i]))
 		}
 	}

@@ -92,7 +92,8 @@ func (c *canvas) arrowEnds(sent, arrival *Event) (from, to point) {
 	from = point{c.x(sent.At), c.laneY[c.laneOf[sent.Host]] + 4*direction}
 	to = point{c.x(arrival.At), c.laneY[c.laneOf[sent.Peer]] - 5*direction}
 	lost := arrival.Kind != Receive
-	if lost && (to.x-from.x < latencyWidth/2 || c.axis.hasBreak(sent.At, arrival.At) || !c.shown[arrival.ID]) || c.delayedByPause(arrival) {
+	lacksEnd := lost && (to.x-from.x < latencyWidth/2 || c.axis.hasBreak(sent.At, arrival.At) || !c.shown[arrival.ID])
+	if lacksEnd || c.delayedByPause(arrival) {
 		to.x = from.x + latencyWidth/2
 	}
 	return from, to

@@ -23,7 +23,9 @@ func (r *Record) latency() time.Duration {
 	var latencies []time.Duration
 	for i := range r.Events {
 		e := &r.Events[i]
-		if e.Kind == Receive && (e.About.Topic == "raft" || e.About.Topic == "heartbeat" || r.multiDatacenter() && r.Datacenters[e.Host] != r.Datacenters[e.Peer]) {
+		crossesWAN := e.Kind == Receive && r.multiDatacenter() && r.Datacenters[e.Host] != r.Datacenters[e.Peer]
+		isRaft := e.Kind == Receive && (e.About.Topic == "raft" || e.About.Topic == "heartbeat")
+		if isRaft || crossesWAN {
 			latencies = append(latencies, e.At-r.Event(e.Cause).At)
 		}
 		if len(latencies) == 5000 {
@@ -168,7 +170,13 @@ func (r *Record) limitRange(s timeRange) timeRange {
 
 // drawable reports whether a diagram can show the event.
 func (e *Event) drawable() bool {
-	return (e.Kind != Logged || e.About.Label != "") && e.Kind != Apply && e.Kind != Tick && e.Kind != Follow && e.Kind != Other
+	switch e.Kind {
+	case Apply, Tick, Follow, Other:
+		return false
+	case Logged:
+		return e.About.Label != ""
+	}
+	return true
 }
 
 // isGossip reports whether the event concerns a gossip message. There are so many of

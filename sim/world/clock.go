@@ -91,7 +91,10 @@ const (
 // busy reports whether a new event would have to wait.
 func (p *process) busy() bool {
 	c := p.cpu
-	return c != nil && !c.draining && (c.pauseCause != nil || len(c.queue) > 0 || p.host.world.now < c.freeAt)
+	if c == nil || c.draining {
+		return false
+	}
+	return c.pauseCause != nil || len(c.queue) > 0 || p.host.world.now < c.freeAt
 }
 
 // buffersFull reports whether the operating system's buffers for the agent are full.

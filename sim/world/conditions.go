@@ -110,7 +110,8 @@ func (r *runner) leaderCondition(args []string, wantLeader bool) (condition, err
 		return condition{}, fmt.Errorf("\"expect leader other\" needs an earlier \"expect leader\" step")
 	}
 	matches := func(l *host) bool {
-		return l != nil && (name == "" || l.name == name || name == "other" && l != r.lastLeader)
+		isOther := name == "other" && l != r.lastLeader
+		return l != nil && (name == "" || l.name == name || isOther)
 	}
 	follows := func(h, l *host) bool { return h.proc.server.Status().Leader == l.id }
 	return condition{

@@ -398,7 +398,9 @@ func (r *runner) setTiming(st scenario.Step) error {
 	multiplier, err := st.Number("multiplier")
 	gossip, gossipErr := st.Number("gossip")
 	reap, reapErr := st.Duration("reap", 0)
-	if cmp.Or(err, gossipErr, reapErr) != nil || multiplier+gossip < 1 && reap <= 0 || multiplier < 0 || multiplier > 10 || gossip < 0 || gossip > 10 {
+	setsNothing := multiplier+gossip < 1 && reap <= 0
+	outOfRange := multiplier < 0 || multiplier > 10 || gossip < 0 || gossip > 10
+	if cmp.Or(err, gossipErr, reapErr) != nil || setsNothing || outOfRange {
 		return fmt.Errorf("usage: %s", st.Usage())
 	}
 	for _, h := range hs {

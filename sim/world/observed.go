@@ -196,7 +196,8 @@ func (w *world) recordImpairments() {
 func (w *world) everyLink(accept func(*profile) bool) bool {
 	for _, h := range w.hosts {
 		for _, l := range h.links {
-			if l != nil && !l.leavesDatacenter() && (l.override != nil && !accept(l.override) || l.distance > 100*time.Millisecond) {
+			local := l != nil && !l.leavesDatacenter()
+			if local && (l.override != nil && !accept(l.override) || l.distance > 100*time.Millisecond) {
 				return false
 			}
 		}

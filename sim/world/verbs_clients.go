@@ -204,8 +204,11 @@ func (r *runner) expectReply(st scenario.Step, op *history.Op) {
 		mismatch(want)
 	}
 	// An empty value= expects the key to be absent or empty.
-	if want, ok := st.Named["value"]; ok && (len(op.Found) != 1 || op.Found[0].Value != want) && (want != "" || len(op.Found) > 0) {
-		mismatch(fmt.Sprintf("%q", want))
+	if want, ok := st.Named["value"]; ok {
+		matches := len(op.Found) == 1 && op.Found[0].Value == want || len(op.Found) == 0 && want == ""
+		if !matches {
+			mismatch(fmt.Sprintf("%q", want))
+		}
 	}
 	if want, ok := st.Named["keys"]; ok {
 		var keys []string

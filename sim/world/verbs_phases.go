@@ -110,7 +110,8 @@ func joinNames(hs []*host) string {
 // The result is empty if too many servers have lost their disks, or if nothing has been
 // committed yet, because bootstrapping requires all servers.
 func (r *runner) pickQuorum() []*host {
-	if !slices.ContainsFunc(r.groupHosts(), func(h *host) bool { st := h.status(); return st != nil && st.Commit > 0 }) {
+	hasCommitted := func(h *host) bool { st := h.status(); return st != nil && st.Commit > 0 }
+	if !slices.ContainsFunc(r.groupHosts(), hasCommitted) {
 		return nil
 	}
 	var configs []raft.Configuration

@@ -37,7 +37,8 @@ type keySet []key
 // verifies reports whether one of the keys has signed t, whose alg is one of algorithms.
 func (s keySet) verifies(t signedToken) bool {
 	return slices.ContainsFunc(s, func(k key) bool {
-		return (k.kid == "" || t.kid == "" || k.kid == t.kid) && k.supports(t.alg) && k.verifies(t)
+		idMatches := k.kid == "" || t.kid == "" || k.kid == t.kid
+		return idMatches && k.supports(t.alg) && k.verifies(t)
 	})
 }
 

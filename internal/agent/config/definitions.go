@@ -78,7 +78,8 @@ type serviceRef struct{ service, warning string }
 func (b *builder) missingServiceWarnings() []string {
 	var out []string
 	for _, ref := range b.serviceRefs {
-		if !slices.ContainsFunc(b.Definitions.Services, func(s localcatalog.Service) bool { return s.Spec.ID == ref.service }) {
+		isReferenced := func(s localcatalog.Service) bool { return s.Spec.ID == ref.service }
+		if !slices.ContainsFunc(b.Definitions.Services, isReferenced) {
 			out = append(out, ref.warning)
 		}
 	}

@@ -9,7 +9,8 @@ import (
 // mergeBlocks merges a list of objects into one object. A repeated HCL block is such a
 // list, and HCL-to-JSON converters write each block as a list of one.
 func mergeBlocks(v *hcl.Value) *hcl.Value {
-	if v.Kind != hcl.List || len(v.Items) == 0 || slices.ContainsFunc(v.Items, func(item *hcl.Value) bool { return item.Kind != hcl.Object }) {
+	isNotObject := func(item *hcl.Value) bool { return item.Kind != hcl.Object }
+	if v.Kind != hcl.List || len(v.Items) == 0 || slices.ContainsFunc(v.Items, isNotObject) {
 		return v
 	}
 	if len(v.Items) == 1 {

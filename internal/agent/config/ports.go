@@ -84,5 +84,6 @@ func (b *builder) finishPorts(Environment) (warnings []string, err error) {
 
 // overlap reports whether two listeners would collide.
 func overlap(a, b netip.AddrPort) bool {
-	return a.Port() == b.Port() && a.Port() != 0 && (a.Addr() == b.Addr() || a.Addr().IsUnspecified() || b.Addr().IsUnspecified())
+	shareAddress := a.Addr() == b.Addr() || a.Addr().IsUnspecified() || b.Addr().IsUnspecified()
+	return a.Port() == b.Port() && a.Port() != 0 && shareAddress
 }

@@ -65,16 +65,18 @@ func maskLine(line string) string {
 		isValue := previous == "=" || previous == ":"
 		_, known := publicKeyCache[foldKey(text)]
 		show := false
+		mayBeKey := !isValue && (!inList || known) && keyName.MatchString(word)
 		switch {
 		case len(word) == 1 && strings.Contains("{}[],=:", word):
 			show, inList = true, word == "[" || word == "," && inList
-		// The word is a key: either a known one, or a harmless name followed by '=',
-		// ':' or '{'.
-		case !isValue && (!inList || known) && keyName.MatchString(word) && (known || strings.IndexAny(rest, "=:{") == 0 && isHarmless(text)):
+			// The word is a key: either a known one, or a harmless name followed by '=',
+			// ':' or '{'.
+		case mayBeKey && (known || strings.IndexAny(rest, "=:{") == 0 && isHarmless(text)):
 			show, key, inList = true, text, false
 		case isValue || inList:
-			show = publicKeyCache[foldKey(key)] && isHarmless(text) && !strings.HasPrefix(word, "#") && !strings.HasPrefix(word, "/") ||
-				smallScalar.MatchString(word) && !redact.IsSecretName(key)
+			startsComment := strings.HasPrefix(word, "#") || strings.HasPrefix(word, "/")
+			public := publicKeyCache[foldKey(key)] && isHarmless(text) && !startsComment
+			show = public || smallScalar.MatchString(word) && !redact.IsSecretName(key)
 			if !inList {
 				key = ""
 			}

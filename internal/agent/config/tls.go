@@ -174,10 +174,11 @@ func (b *builder) finishHTTPS(env Environment) (warnings []string, err error) {
 	if b.tls.autoEncryptClient {
 		missing += ", because auto_encrypt does not issue certificates in Praetor"
 	}
+	onlyHTTPS := b.Ports.HTTP < 0 && len(b.Sockets.HTTP) == 0
 	switch {
 	case b.Ports.HTTPS < 0:
 		return nil, nil
-	case !p.HasCertificate() && (p.VerifyIncoming || b.tls.autoEncryptClient || b.Ports.HTTP < 0 && len(b.Sockets.HTTP) == 0):
+	case !p.HasCertificate() && (p.VerifyIncoming || b.tls.autoEncryptClient || onlyHTTPS):
 		return nil, errors.New(missing + "; create them with 'praetor tls cert create'")
 	case !p.HasCertificate():
 		return []string{missing + "; HTTPS is disabled"}, nil

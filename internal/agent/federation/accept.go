@@ -95,7 +95,8 @@ func (f *Federation) Accept(ctx context.Context, name, cluster string) (r api.Ac
 	listing := wan.Listing{Binding: wan.Binding{Name: name}}
 	f.View(func(dir *wan.Directory) {
 		all := dir.List()
-		if i := slices.IndexFunc(all, func(listing wan.Listing) bool { return strings.EqualFold(listing.Name, name) }); i >= 0 {
+		hasName := func(listing wan.Listing) bool { return strings.EqualFold(listing.Name, name) }
+		if i := slices.IndexFunc(all, hasName); i >= 0 {
 			listing = all[i]
 		}
 	})
@@ -104,10 +105,11 @@ func (f *Federation) Accept(ctx context.Context, name, cluster string) (r api.Ac
 		return r, err
 	}
 	chosen := wan.Candidate{Identity: listing.Identity, Servers: listing.Servers}
+	choosesBound := cluster == formatClusterID(listing.Cluster) || cluster == "" && len(listing.Candidates) == 0
 	// If an operator has already accepted this cluster and it is running, the command
 	// is a repeat. It then changes nothing and only reports which servers still lack
 	// the binding.
-	if repeated := listing.Version > 0 && len(running) > 0 && (cluster == formatClusterID(listing.Cluster) || cluster == "" && len(listing.Candidates) == 0); !repeated {
+	if repeated := listing.Version > 0 && len(running) > 0 && choosesBound; !repeated {
 		if chosen, err = chooseCandidate(listing, cluster, running); err != nil {
 			return r, err
 		}

@@ -154,7 +154,8 @@ func (f *Federation) update(change func(*wan.Directory)) {
 	// Write the file if the bindings changed or the last write failed. Also create it
 	// once joining is complete, even without changes, so that a restart does not repeat
 	// the wait.
-	if f.opts.Data != nil && (!reflect.DeepEqual(bindings, f.stored) || f.storeErr != nil || !f.hasFile && !joining && f.targetsResponded.Load()) {
+	needsFile := !f.hasFile && !joining && f.targetsResponded.Load()
+	if f.opts.Data != nil && (!reflect.DeepEqual(bindings, f.stored) || f.storeErr != nil || needsFile) {
 		text, err := json.Marshal(bindingsFile{bindingsFormat, bindings})
 		if err == nil {
 			err = f.opts.Data.Write(datadir.Bindings, text)

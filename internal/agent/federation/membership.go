@@ -171,7 +171,8 @@ func (f *Federation) neighbors() []swim.Member {
 	cluster := f.Self().Cluster
 	return slices.DeleteFunc(slices.Clone(f.opts.LAN.Members()), func(m swim.Member) bool {
 		s := agenttags.ParseAgent(m)
-		return !s.Server || m.ID == f.opts.NodeID || m.State.Gone() || s.HasClusterTag && s.Cluster != cluster
+		foreign := s.HasClusterTag && s.Cluster != cluster
+		return !s.Server || m.ID == f.opts.NodeID || m.State.Gone() || foreign
 	})
 }
 

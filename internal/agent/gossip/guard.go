@@ -204,8 +204,9 @@ func (g *Guard) open(kind keyring.Kind, previous keyring.Nonce, b []byte) ([]byt
 
 func (g *Guard) openWith(r *keyring.Ring, kind keyring.Kind, previous keyring.Nonce, b []byte) ([]byte, keyring.Nonce, error) {
 	_, sealed := keyring.IsSealed(b)
+	allowsPlaintext := r == nil || g.acceptPlaintext && !g.rejectPlaintext.Load()
 	switch {
-	case !sealed && kind != keyring.Control && (r == nil || g.acceptPlaintext && !g.rejectPlaintext.Load()):
+	case !sealed && kind != keyring.Control && allowsPlaintext:
 		return b, keyring.Nonce{}, nil
 	case r == nil && sealed:
 		return nil, keyring.Nonce{}, &dropError{dropNoKey, "message is encrypted, but this agent has no key: start this agent with -encrypt"}

@@ -155,7 +155,8 @@ func (r *Registry) addCheck(ctx context.Context, d localcatalog.Check, file data
 // configuration allows them. Otherwise anyone who can reach the port could run
 // arbitrary commands (Consul issues 3087 and 4711).
 func (r *Registry) checkScriptsAllowed(checks ...localcatalog.Check) error {
-	if slices.ContainsFunc(checks, func(c localcatalog.Check) bool { return c.Probe.Kind.RunsCommand() }) && !r.allowScripts {
+	runsCommand := func(c localcatalog.Check) bool { return c.Probe.Kind.RunsCommand() }
+	if slices.ContainsFunc(checks, runsCommand) && !r.allowScripts {
 		return api.Invalidf("script checks over HTTP are disabled on this agent: start it with -enable-script-checks, or define the check in a file")
 	}
 	return nil

@@ -36,7 +36,9 @@ func (p *Policy) Run(ctx context.Context) {
 
 // headline returns the message of the summary line that Run logs.
 func (p *Policy) headline() string {
-	if s := p.current.Load(); s.VerifyServerName || s.VerifyOutgoing || p.HasKey() || s.https.own != nil || p.cfg.Server.Enabled && s.rpc.own != nil {
+	s := p.current.Load()
+	servesTLS := s.https.own != nil || p.cfg.Server.Enabled && s.rpc.own != nil
+	if s.VerifyServerName || s.VerifyOutgoing || p.HasKey() || servesTLS {
 		return "tls: in force"
 	}
 	return "tls: off"

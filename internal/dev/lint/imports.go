@@ -142,10 +142,11 @@ func CheckImports(s *Source) []Finding {
 func checkModuleImport(s *Source, to string) (rule, remedy string) {
 	from := s.Dir()
 	fromKey, toKey := layerKey(from), layerKey(to)
+	testLibrary := to == "internal/dev/script" || to == "internal/dev/testdepth"
 	switch {
 	case slices.Contains(allowedImports[from], to):
 		return "", ""
-	case s.IsTest() && (to == "internal/dev/script" || to == "internal/dev/testdepth" || within(to, from) || slices.Contains(allowedTestImports[from], to)):
+	case s.IsTest() && (testLibrary || within(to, from) || slices.Contains(allowedTestImports[from], to)):
 		return "", ""
 	case fromKey == "" || toKey == "":
 		return "package " + from + " imports " + to + ", and one of them is not in any layer",

@@ -217,7 +217,9 @@ func (m *mapChecker) callee(call *ast.CallExpr) (pkg, name string) {
 // function that builds another map, unless a comment explains it.
 func (m *mapChecker) checkCall(call *ast.CallExpr) {
 	pkg, name := m.callee(call)
-	if pkg == "slices" && strings.HasPrefix(name, "Sorted") || pkg == "maps" && (name == "Collect" || name == "Insert") {
+	sorts := pkg == "slices" && strings.HasPrefix(name, "Sorted")
+	buildsMap := pkg == "maps" && (name == "Collect" || name == "Insert")
+	if sorts || buildsMap {
 		for _, arg := range call.Args {
 			m.sorted[arg] = true
 		}

@@ -88,7 +88,7 @@ func Load(root string) ([]*Source, error) {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && name != root && (d.Name() == "testdata" || strings.HasPrefix(d.Name(), ".") || isModule(name)):
+		case d.IsDir() && name != root && isIgnoredDir(name):
 			return filepath.SkipDir
 		case d.IsDir() || !strings.HasSuffix(name, ".go"):
 			return nil
@@ -109,6 +109,12 @@ func Load(root string) ([]*Source, error) {
 		return nil
 	})
 	return out, err
+}
+
+// isIgnoredDir reports whether dir holds test data, is hidden or belongs to another module.
+func isIgnoredDir(dir string) bool {
+	base := filepath.Base(dir)
+	return base == "testdata" || strings.HasPrefix(base, ".") || isModule(dir)
 }
 
 // isModule reports whether dir is the root of a module.

@@ -213,7 +213,8 @@ func (r *Request) mayResend(now time.Duration) bool {
 	if !r.opts.Read {
 		return false
 	}
-	return !r.opts.Stream && !r.expired(now) && r.losses < maxLosses && (r.firstUntried() != nil || r.mayRedial(now))
+	mayRetry := !r.opts.Stream && !r.expired(now) && r.losses < maxLosses
+	return mayRetry && (r.firstUntried() != nil || r.mayRedial(now))
 }
 
 // mayRedial reports whether the request waits for a server to become reachable. A blocking

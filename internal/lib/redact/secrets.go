@@ -66,7 +66,8 @@ var plainWord = regexp.MustCompile(`^[a-z]{1,15}$`)
 func (s *Secrets) AddHeader(h map[string][]string) {
 	for name, values := range h {
 		for _, v := range values {
-			if plainHeader.MatchString(name) || !IsSecretName(name) && len(v) < 8 || !IsSecretName(name) && plainWord.MatchString(v) {
+			looksPublic := !IsSecretName(name) && (len(v) < 8 || plainWord.MatchString(v))
+			if plainHeader.MatchString(name) || looksPublic {
 				continue
 			}
 			s.addData(v)

@@ -112,6 +112,8 @@ func probeFrom(d api.CheckDefinition) (localcatalog.Probe, error) {
 		p.Args = []string{cmp.Or(d.Shell, "/bin/sh"), "-c", d.Script}
 	}
 	p.Request = localcatalog.Request{Method: d.Method, Header: d.Header, Body: d.Body, NoRedirect: d.NoRedirect}
-	p.TLS = localcatalog.TLS{Use: d.GRPC != "" && d.GRPCUseTLS || d.TCP != "" && d.TCPUseTLS || d.H2PING != "" && (d.H2PingUseTLS == nil || *d.H2PingUseTLS), SkipVerify: d.TLSSkipVerify, ServerName: d.TLSServerName}
+	optsIn := d.GRPC != "" && d.GRPCUseTLS || d.TCP != "" && d.TCPUseTLS
+	byDefault := d.H2PING != "" && (d.H2PingUseTLS == nil || *d.H2PingUseTLS)
+	p.TLS = localcatalog.TLS{Use: optsIn || byDefault, SkipVerify: d.TLSSkipVerify, ServerName: d.TLSServerName}
 	return p, nil
 }

@@ -24,7 +24,8 @@ const (
 // Fits reports whether a request can be sent as a frame. Its length must be
 // known and within the limits.
 func Fits(req *http.Request) bool {
-	if req.ContentLength < 0 || req.ContentLength > MaxBody || req.ContentLength == 0 && req.Body != nil && req.Body != http.NoBody {
+	unknownLength := req.ContentLength < 0 || req.ContentLength == 0 && req.Body != nil && req.Body != http.NoBody
+	if unknownLength || req.ContentLength > MaxBody {
 		return false
 	}
 	const lengthOverhead = 16 // upper bound on the bytes that encode a few string lengths
