@@ -25,6 +25,9 @@
 // agent.Options; see [CheckInjection]. It writes files only through package datadir; see
 // [CheckFileWrites].
 //
+// A few rules keep the code readable, such as limits on the length of a function and on
+// the operands of a condition; see [CheckStyle].
+//
 // Every finding gives the file, the line, the rule and the remedy:
 //
 //	raft/raft.go:41: core calls time.Now: take the current time as a time.Duration argument

@@ -2,6 +2,7 @@ package lint
 
 import (
 	"go/ast"
+	"go/token"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -16,12 +17,16 @@ const (
 	maxFunctionLines = 80
 )
 
+// maxMixedOperands limits an expression that contains both && and ||. A plain list that
+// uses only one of them is easy to read at any length.
+const maxMixedOperands = 4
+
 // unfinishedMarker matches the markers for deferred work. The words are split so that a
 // search for them does not find this line.
 var unfinishedMarker = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X)\b`)
 
-// CheckStyle checks the length of a file and its functions, and that no comment marks
-// unfinished work.
+// CheckStyle checks the length of a file and its functions, that no comment marks
+// unfinished work and, except in tests, that long conditions are split into named parts.
 func CheckStyle(s *Source) []Finding {
 	var out []Finding
 	if n := s.line(s.AST.FileEnd - 1); n > maxFileLines {
@@ -43,7 +48,49 @@ func CheckStyle(s *Source) []Finding {
 			}
 		}
 	}
+	if !s.IsTest() {
+		out = append(out, checkConditions(s, s.AST)...)
+	}
 	return out
+}
+
+// checkConditions reports the expressions under root that mix && and || and have too many
+// operands.
+func checkConditions(s *Source, root ast.Node) (out []Finding) {
+	ast.Inspect(root, func(n ast.Node) bool {
+		e, ok := n.(*ast.BinaryExpr)
+		if !ok || e.Op != token.LAND && e.Op != token.LOR {
+			return true
+		}
+		operands, operators := flattenCondition(e)
+		mixed := slices.Contains(operators, token.LAND) && slices.Contains(operators, token.LOR)
+		if mixed && len(operands) > maxMixedOperands {
+			out = append(out, s.newFinding(e.Pos(), "give a part of it a name, or return early",
+				"condition mixes && and || and has %d operands, limit is %d", len(operands), maxMixedOperands))
+		}
+		for _, operand := range operands { // a call or a function literal may contain more conditions
+			out = append(out, checkConditions(s, operand)...)
+		}
+		return false
+	})
+	return out
+}
+
+// flattenCondition splits e at every && and ||, looking through parentheses and negations.
+func flattenCondition(e ast.Expr) (operands []ast.Expr, operators []token.Token) {
+	switch e := ast.Unparen(e).(type) {
+	case *ast.UnaryExpr:
+		if e.Op == token.NOT {
+			return flattenCondition(e.X)
+		}
+	case *ast.BinaryExpr:
+		if e.Op == token.LAND || e.Op == token.LOR {
+			left, leftOperators := flattenCondition(e.X)
+			right, rightOperators := flattenCondition(e.Y)
+			return append(left, right...), slices.Concat(leftOperators, []token.Token{e.Op}, rightOperators)
+		}
+	}
+	return []ast.Expr{e}, nil
 }
 
 // CheckPackageComments checks that every package has a doc comment.
