@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"time"
 
+	"praetor/sim/kernel"
 	"praetor/swim"
 )
 
@@ -31,7 +32,7 @@ type Config struct {
 type Crowd struct {
 	cfg     Config
 	now     time.Duration
-	queue   queue
+	queue   kernel.Queue
 	rand    *rand.Rand // for network delays and losses
 	members []*Member
 	events  uint64
@@ -147,13 +148,13 @@ func (c *Crowd) Run(end time.Duration) { c.RunUntil(end, func() bool { return fa
 // the last result of condition.
 func (c *Crowd) RunUntil(end time.Duration, condition func() bool) bool {
 	for !condition() {
-		if len(c.queue.heap) == 0 || c.queue.heap[0].at > end {
+		if at, ok := c.queue.Next(); !ok || at > end {
 			c.now = max(c.now, end)
 			return condition()
 		}
-		e := c.queue.pop()
-		c.now = e.at
-		c.handle(&e)
+		e := c.queue.Take()
+		c.now = e.At
+		e.Do()
 	}
 	return true
 }
@@ -211,7 +212,7 @@ func (c *Crowd) postpone(m *Member, e *event, at time.Duration) {
 		m.queuedPackets++
 	}
 	e.at, e.postponed = at, true
-	c.queue.add(*e)
+	c.enqueue(*e)
 }
 
 // applyEffects applies a member's pending effects.
@@ -256,7 +257,7 @@ func (c *Crowd) memberAt(a netip.AddrPort) *Member {
 
 func (c *Crowd) schedule(to *Member, e event) {
 	e.to = to
-	c.queue.add(e)
+	c.enqueue(e)
 }
 
 func (c *Crowd) latency() time.Duration {

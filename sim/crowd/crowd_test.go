@@ -90,21 +90,6 @@ func TestPoolRecoversAfterStall(t *testing.T) {
 	}
 }
 
-func TestQueueOrdersByTimeThenInsertion(t *testing.T) {
-	var q queue
-	for i := range 1000 {
-		q.add(event{at: time.Duration(i * 7919 % 50), id: swim.StreamID(i)})
-	}
-	last := q.pop()
-	for len(q.heap) > 0 {
-		e := q.pop()
-		if !last.before(&e) {
-			t.Fatalf("event (%v, %d) was popped before (%v, %d)", last.at, last.seq, e.at, e.seq)
-		}
-		last = e
-	}
-}
-
 func BenchmarkThousandMembersForOneSecond(b *testing.B) {
 	c := New(testConfig(1000))
 	c.Run(5 * time.Second)
