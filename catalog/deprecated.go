@@ -24,3 +24,8 @@ type Asker = QuerySource
 //
 // Deprecated: Use [RemoteDatacenters].
 type Elsewhere = RemoteDatacenters
+
+// CountInstances is another name for [State.InstanceCount].
+//
+// Deprecated: Use [State.InstanceCount].
+func (s *State) CountInstances(service string) int { return s.InstanceCount(service) }

@@ -223,10 +223,6 @@ func (s *State) AllInstances(w *radix.Waiter) ([]Instance, uint64) {
 	return s.InstancesWithMeta(nil, w)
 }
 
-// CountInstances returns the number of instances of a service without visiting them. The
-// service name is case-insensitive.
-func (s *State) CountInstances(service string) int { return s.instances.count(foldName(service)) }
-
 // UnhealthyInstances yields the instances of a service that have a warning or critical
 // check, without visiting the others. If service is empty, it covers all services.
 func (s *State) UnhealthyInstances(service string) iter.Seq[Instance] {

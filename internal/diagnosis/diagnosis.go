@@ -169,7 +169,7 @@ func (in *Input) service(name string, failures []apitypes.Failure) apitypes.Serv
 // countInstances returns how many of a service's instances the caller may read.
 func (in *Input) countInstances(service string) (n int) {
 	if in.Caller.May(acl.AllNodes) && in.Caller.May(acl.Service.Read(service)) {
-		return in.Catalog.CountInstances(service)
+		return in.Catalog.InstanceCount(service)
 	}
 	list, _ := in.Catalog.Instances(service, nil)
 	for _, i := range list {
