@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"praetor/internal/dev/snapshottest"
 	"praetor/internal/lib/wire"
 	"praetor/swim/coordinate"
 )
@@ -286,7 +287,7 @@ func FuzzDecodeCommand(f *testing.F) {
 		}
 		txn := New().Txn()
 		txn.Apply(1, c)
-		reload(t, txn.Commit())
+		snapshottest.Reload(t, txn.Commit(), Load)
 	})
 }
 
@@ -304,7 +305,7 @@ func FuzzLoad(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if loaded := reload(t, s); loaded.Hash() != s.Hash() {
+		if loaded := snapshottest.Reload(t, s, Load); loaded.Hash() != s.Hash() {
 			t.Fatal("hash changed after Save and Load")
 		}
 		for _, q := range newTrackedReads() {

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
@@ -9,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"praetor/internal/dev/snapshottest"
 	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/radix"
 	"praetor/swim/coordinate"
@@ -269,7 +269,7 @@ func TestReplicasWithSameLogHaveSameHash(t *testing.T) {
 		if index%20 != 0 {
 			continue
 		}
-		batched = reload(t, txn.Commit()) // commit the batch and restart from a snapshot
+		batched = snapshottest.Reload(t, txn.Commit(), Load) // commit the batch and restart from a snapshot
 		if unbatched.Hash() != batched.Hash() {
 			t.Fatalf("hashes differ at index %d", index)
 		}
@@ -288,24 +288,6 @@ func TestReplicasWithSameLogHaveSameHash(t *testing.T) {
 	if batched = txn.Commit(); unbatched.Hash() == batched.Hash() {
 		t.Error("different states have the same hash")
 	}
-}
-
-// reload saves s and returns the State loaded from that snapshot.
-func reload(t *testing.T, s *State) *State {
-	t.Helper()
-	var b bytes.Buffer
-	if err := s.Save(&b); err != nil {
-		t.Fatal(err)
-	}
-	b.WriteString("next")
-	loaded, err := Load(&b)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if b.String() != "next" {
-		t.Fatal("Load read beyond its snapshot")
-	}
-	return loaded
 }
 
 // checkMarks fails the test if a mark is misplaced. A mark must be in live if its

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"praetor/internal/dev/script"
+	"praetor/internal/dev/snapshottest"
 	"praetor/internal/lib/radix"
 	"praetor/swim/coordinate"
 )
@@ -50,7 +51,7 @@ func (r *scriptRunner) run(c script.Command) string {
 	case "create-query", "update-query", "delete-query", "end-session", "queries", "query", "resolve", "execute":
 		return r.runQuery(c)
 	case "restore":
-		loaded := reload(r.t, r.state)
+		loaded := snapshottest.Reload(r.t, r.state, Load)
 		same := loaded.Hash() == r.state.Hash()
 		r.state = loaded
 		return fmt.Sprintf("same hash: %v", same)

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"praetor/internal/dev/snapshottest"
 )
 
 // scanInstances builds all instances from the tables, without using a view.
@@ -47,7 +49,7 @@ func TestIndexedReadsMatchScan(t *testing.T) {
 		txn := s.Txn()
 		txn.Apply(index, randomCommand(rng, index))
 		if s = txn.Commit(); index%50 == 0 {
-			s = reload(t, s)
+			s = snapshottest.Reload(t, s, Load)
 		}
 		f := Filter{Health: Health(rng.IntN(3)), IPv6: rng.IntN(4) == 0}
 		for range rng.IntN(2) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"praetor/internal/dev/snapshottest"
 	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/radix"
 )
@@ -137,7 +138,7 @@ func TestChangesMatchFullScan(t *testing.T) {
 		case 0:
 			saved = s
 		case 1:
-			s = reload(t, s)
+			s = snapshottest.Reload(t, s, Load)
 		}
 		for key := range s.entries.Since(index, "", nil) {
 			t.Fatalf("index %d: Since yields entry %q, want nothing", index, key)

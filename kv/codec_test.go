@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"praetor/internal/dev/snapshottest"
 	"praetor/internal/lib/wire"
 )
 
@@ -234,7 +235,7 @@ func FuzzLoad(f *testing.F) {
 			return
 		}
 		s.checkInvariants(t)
-		if loaded := reload(t, s); loaded.Hash() != s.Hash() {
+		if loaded := snapshottest.Reload(t, s, Load); loaded.Hash() != s.Hash() {
 			t.Fatal("hash changed after Save and Load")
 		}
 	})

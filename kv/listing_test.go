@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"praetor/internal/dev/snapshottest"
 	"praetor/internal/lib/radix"
 )
 
@@ -41,7 +42,7 @@ func TestScanMatchesFilteredList(t *testing.T) {
 			index++
 		}
 		if s = txn.Commit(); rng.IntN(10) == 0 {
-			s = reload(t, s)
+			s = snapshottest.Reload(t, s, Load)
 		}
 		for range 20 {
 			hidden := randomKey(rng)
@@ -119,7 +120,7 @@ func TestPrefixIndexVisitsFewEntries(t *testing.T) {
 		every int
 	}{{"writes", OpSet, 1}, {"deletions", OpDelete, 3}, {"re-creations", OpSet, 9}} {
 		s.apply(step.op, step.every)
-		for how, state := range map[string]*State{"applied": s.State, "loaded": reload(t, s.State)} {
+		for how, state := range map[string]*State{"applied": s.State, "loaded": snapshottest.Reload(t, s.State, Load)} {
 			visited := 0
 			got := state.newest("f/", func(r record) uint64 { visited++; return r.modifyIndex() })
 			if _, want := state.List("f/", nil); got != want || visited > 100 {
@@ -134,7 +135,7 @@ func TestLoadedStateSkipsUnchangedKeys(t *testing.T) {
 	s := &folderStore{State: New()}
 	s.apply(OpSet, 1)
 	visited := 0
-	for range reload(t, s.State).entries.Since(folderStoreKeys-3, "f/", nil) {
+	for range snapshottest.Reload(t, s.State, Load).entries.Since(folderStoreKeys-3, "f/", nil) {
 		visited++
 	}
 	if visited > 10 {

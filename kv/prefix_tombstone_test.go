@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"praetor/internal/dev/snapshottest"
 	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/radix"
 )
@@ -57,7 +58,7 @@ func TestPrefixTombstoneMatchesPerKeyTombstones(t *testing.T) {
 		var fired [2][]bool
 		p.forEach(t, func(i int) {
 			if index%50 == 0 {
-				p[i] = reload(t, p[i])
+				p[i] = snapshottest.Reload(t, p[i], Load)
 			}
 			var waiters []*radix.Waiter
 			newWaiter := func() *radix.Waiter {

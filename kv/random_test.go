@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"praetor/internal/dev/snapshottest"
 	"praetor/internal/lib/radix"
 )
 
@@ -131,7 +132,7 @@ func TestReplicasWithSameLogHaveSameHash(t *testing.T) {
 		unbatched.checkInvariants(t)
 		txn.Apply(index, c)
 		if index%50 == 0 { // commit the batch and restart from a snapshot
-			batched = reload(t, txn.Commit())
+			batched = snapshottest.Reload(t, txn.Commit(), Load)
 			batched.checkInvariants(t)
 			if unbatched.Hash() != batched.Hash() {
 				t.Fatalf("hashes differ at index %d", index)
@@ -143,22 +144,4 @@ func TestReplicasWithSameLogHaveSameHash(t *testing.T) {
 	if batched = txn.Commit(); unbatched.Hash() == batched.Hash() {
 		t.Error("different states have the same hash")
 	}
-}
-
-// reload saves s and returns the State loaded from that snapshot.
-func reload(t *testing.T, s *State) *State {
-	t.Helper()
-	var b bytes.Buffer
-	if err := s.Save(&b); err != nil {
-		t.Fatal(err)
-	}
-	b.WriteString("next")
-	loaded, err := Load(&b)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if b.String() != "next" {
-		t.Fatal("Load read beyond its snapshot")
-	}
-	return loaded
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"praetor/internal/dev/snapshottest"
 	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/radix"
 )
@@ -59,7 +60,7 @@ func TestRestoreReplacesKeysAndKeepsLocks(t *testing.T) {
 		}
 		s, timers := current.Restore(restoreIndex, keys)
 		s.checkInvariants(t)
-		reload(t, s).checkInvariants(t)
+		snapshottest.Reload(t, s, Load).checkInvariants(t)
 
 		var got []Entry
 		all, _ := s.List("", nil)
@@ -113,7 +114,7 @@ func TestMergeLeavesLockedKeysUnchanged(t *testing.T) {
 		reported := map[string]bool{}
 		s := current.Merge(1000, keys, func(key, _ string) { reported[key] = true })
 		s.checkInvariants(t)
-		reload(t, s).checkInvariants(t)
+		snapshottest.Reload(t, s, Load).checkInvariants(t)
 		before, _ := current.List("", nil)
 		backup, _ := savedState.List("", nil)
 		for _, e := range slices.Concat(before, backup) {

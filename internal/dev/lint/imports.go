@@ -62,14 +62,16 @@ var allowedImports = map[string][]string{
 
 // allowedTestImports lists additional exceptions for tests.
 var allowedTestImports = map[string][]string{
-	"api":                  {"internal/agent/transport"}, // the table of routes also runs through a client agent's proxy
-	"raft/wal":             {"sim/disk"},                 // for a disk that can crash
-	"internal/consulsnap":  {"api/archive"},              // for the archive that wraps a snapshot
-	"api/filter":           {"internal/dev/cost"},        // to measure allocations
-	"internal/lib/pattern": {"internal/dev/cost"},        // to measure allocations
-	"sim/story":            {"sim"},                      // for runs to draw
-	"sim/random":           {"sim/world"},                // to run generated scenarios
-	"sim/world":            {"sim/random"},               // to generate scenarios
+	"api":                  {"internal/agent/transport"},  // the table of routes also runs through a client agent's proxy
+	"raft/wal":             {"sim/disk"},                  // for a disk that can crash
+	"internal/consulsnap":  {"api/archive"},               // for the archive that wraps a snapshot
+	"api/filter":           {"internal/dev/cost"},         // to measure allocations
+	"internal/lib/pattern": {"internal/dev/cost"},         // to measure allocations
+	"kv":                   {"internal/dev/snapshottest"}, // to restart from a snapshot
+	"catalog":              {"internal/dev/snapshottest"}, // to restart from a snapshot
+	"sim/story":            {"sim"},                       // for runs to draw
+	"sim/random":           {"sim/world"},                 // to run generated scenarios
+	"sim/world":            {"sim/random"},                // to generate scenarios
 }
 
 // thirdParty lists the permitted third-party modules, each with the packages that may
