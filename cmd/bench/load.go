@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"praetor/internal/lib/metric"
+	"praetor/internal/lib/slowlock"
 )
 
 // A sample is the result of one measurement of one target.
@@ -128,12 +129,8 @@ const maxErrors = 1000
 
 // sleep waits for d. It returns an error if ctx is canceled first.
 func sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
+	if !slowlock.Sleep(ctx, d) {
 		return fmt.Errorf("interrupted: %w", context.Cause(ctx))
 	}
+	return nil
 }

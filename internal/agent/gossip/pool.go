@@ -18,6 +18,7 @@ import (
 	"praetor/internal/datadir"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/metric"
+	"praetor/internal/lib/slowlock"
 	"praetor/swim"
 	"praetor/swim/coordinate"
 )
@@ -270,10 +271,7 @@ func (p *Pool) publishMembers() {
 	if p.events.OnChange != nil {
 		p.events.OnChange(all)
 	}
-	select {
-	case p.changed <- struct{}{}: // wakes persistMembers
-	default:
-	}
+	slowlock.Wake(p.changed) // wakes persistMembers
 }
 
 // handlePacket, handleStream and handleStreamReply pass incoming messages from the port

@@ -8,6 +8,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"praetor/internal/lib/slowlock"
 )
 
 // listener is a listening TCP socket.
@@ -121,13 +123,7 @@ func (h *Host) handshake(ctx context.Context, to netip.AddrPort, traffic *Traffi
 // sleep waits for d. If ctx is canceled first, it returns the error that an interrupted
 // dial would.
 func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	if !slowlock.Sleep(ctx, d) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return os.ErrDeadlineExceeded
 	}
 	return ctx.Err()
