@@ -237,3 +237,19 @@ func TestTrafficIsCountedByRoute(t *testing.T) {
 		}
 	})
 }
+
+func TestResetOrphansFailsOnlyConnectionsWithoutAPeer(t *testing.T) {
+	withHostPair(t, func(t *testing.T, p hostPair) {
+		p.b.ResetOrphans()
+		if got := p.b.Connections(); len(got) != 1 || got[0].Ended || got[0].Remote.Addr() != addrA {
+			t.Errorf("Connections() = %v, want a live one from %v", got, addrA)
+		}
+		p.a.PowerOff()
+		wantRead(t, p.server, time.Minute, "", os.ErrDeadlineExceeded)
+		p.b.ResetOrphans()
+		wantRead(t, p.server, time.Second, "", syscall.ECONNRESET)
+		if got := p.b.Connections(); len(got) != 1 || !got[0].Ended {
+			t.Errorf("Connections() = %v, want one that has ended", got)
+		}
+	})
+}

@@ -275,3 +275,32 @@ func (s *socket) wakeWriter() {
 		s.ready.Broadcast()
 	}
 }
+
+// A Connection describes an open TCP socket.
+type Connection struct {
+	Local, Remote netip.AddrPort
+	Ended         bool // the peer has closed it, or it has failed
+}
+
+// Connections returns the TCP sockets that the process has not closed.
+func (h *Host) Connections() (list []Connection) {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	for _, c := range h.conns {
+		list = append(list, Connection{c.local, c.peer.local, c.peer.closed || c.err != 0})
+	}
+	return list
+}
+
+// ResetOrphans fails the connections whose peer has vanished unnoticed, as keepalive
+// probes eventually would.
+func (h *Host) ResetOrphans() {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	for _, c := range h.conns {
+		vanished := c.peer.err != 0 || c.peer.closed && c.peer.retransmits > 0
+		if vanished && c.err == 0 {
+			c.fail(syscall.ECONNRESET)
+		}
+	}
+}
