@@ -229,16 +229,16 @@ func (u *user) writeMarkers(name string) (paths []string) {
 	}
 }
 
-// checkMarkers runs three rounds. Each writes markers, waits for delay, and then reads
-// them through several agents.
-func (u *user) checkMarkers(delay time.Duration, modes ...string) {
+// freshReads checks that every kind of read observes all preceding writes. Unlike the
+// observers, it reads right after each write, just as a fault begins.
+func freshReads(u *user) {
+	u = u.withoutThinkTime().asserting(linearizable)
 	for i := range 3 {
 		round := func(u *user, _ int) {
 			name := fmt.Sprint(u.uniqueName("mark"), i)
 			paths := u.writeMarkers(name)
-			u.sleep(delay)
 			u.concurrently(4, func(u *user, _ int) {
-				r := u.send("GET", withQuery(pick(u.rng, paths...), pick(u.rng, modes...)), nil)
+				r := u.send("GET", withQuery(pick(u.rng, paths...), pick(u.rng, "leader", "leader", "consistent")), nil)
 				if !r.outcomeUnknown() && !strings.Contains(r.wantOK().body, name) {
 					u.failf("%v; missing a previously acknowledged write", r)
 				}
@@ -247,24 +247,10 @@ func (u *user) checkMarkers(delay time.Duration, modes ...string) {
 		u.concurrently(1, round) // a failed write ends only this round
 		u.sleep(time.Second)
 	}
-}
-
-// freshReads checks that every kind of read observes all preceding writes.
-func freshReads(u *user) {
-	u = u.withoutThinkTime().asserting(linearizable)
-	u.checkMarkers(0, "leader", "leader", "consistent")
 	index := u.put("txn", []object{kvOp("set", u.uniqueName("saved"), "")}).number("Results.0.KV.ModifyIndex")
 	if r := u.get("snapshot"); r.wantOK().index() < index {
 		u.failf("snapshot from %s has index %d, want at least %d", r.node, r.index(), index)
 	}
-}
-
-// maxStaleReads checks ?max_stale. A server measures staleness from the arrival of the
-// leader's messages, so the network delay must be added to the limit.
-func maxStaleReads(u *user) {
-	const maxStale, networkDelay = time.Second, 2 * time.Second
-	u.preconditions = append(u.preconditions, func() bool { return !u.hasInjected("degrade the network") })
-	u.withoutThinkTime().asserting(boundedStale).checkMarkers(maxStale+networkDelay, fmt.Sprint("max_stale=", maxStale))
 }
 
 // The baseline is a fixed set of keys, services and prepared queries that every

@@ -58,6 +58,15 @@
 // An outage suspends the time limits only for the agents that it affects, and only until they
 // have had time to adapt. Most procedures and all mistakes suspend them for every agent.
 //
+// # Leaks
+//
+// When the workloads and observers have stopped, the agents must release what they held for
+// them within 3 minutes. Goroutines are counted by function and compared with the start of the
+// run. Each additional one needs an owner: a connection, a registered check, or a cache's watch,
+// which outlives its last use by 20 minutes. Connections are limited for each peer, blocking
+// queries to one for each watch, and the tables of requests in progress must be empty. Those
+// tables are read by reflection, so the race detector turns this check off.
+//
 // # Faults in the path of a request
 //
 // Before that run, a seed starts a cluster without workloads, in which it can assert how
@@ -134,6 +143,7 @@
 //	script_test.go     runs scripts, such as those in failover_test.go and bindings_test.go
 //	observers_test.go  the observers; subjects_test.go and targets_test.go list what they watch
 //	records_test.go    judges their records; conditions_test.go finds the agents that faults affect
+//	leaks_test.go      what idle agents may hold; census_test.go counts goroutines and tables
 //	replicas_test.go   the comparison of the servers' states
 //	workloads_test.go  the list of workloads; user_test.go and request_test.go run them
 //

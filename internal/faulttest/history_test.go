@@ -25,16 +25,15 @@ func (r *response) wantHistory(path string, want []string) *response {
 
 func (r *response) isTruncated() bool { return r.field("Truncated.#") != "0" }
 
-// recordsHistory reports whether the user's datacenter has begun to record history, which it
-// does shortly after it is built.
-func (u *user) recordsHistory() bool {
-	return u.get("history/node/none").field("Recording") == "true"
-}
+// historyStart returns when the user's datacenter began to record history, or "" if it has not.
+// It begins shortly after it is built. A backup that is restored before then loses its history.
+func (u *user) historyStart() string { return u.get("history/node/none").field("Since") }
 
 // keyHistory writes and deletes a tracked key, and checks that its history lists exactly the
 // acknowledged writes. It then reverts the folder to an earlier write, and may purge the key.
 func keyHistory(u *user) {
-	if !u.recordsHistory() {
+	start := u.historyStart()
+	if start == "" {
 		return
 	}
 	folder := u.uniqueName("tracked") + "/"
@@ -65,12 +64,14 @@ func keyHistory(u *user) {
 	flags = append(flags, "5", fmt.Sprint(target+1))
 	if u.rng.IntN(3) == 0 {
 		u.delete(history)
-		u.get(history).wantField("Truncated.*.Reason", "purge")
+		u.get(history).wantText(200, `"Reason":"purge"`) // an earlier restore may be listed too
 		flags = nil
 	}
 	verify := func(u *user) {
 		u.get("kv/"+folder+"?recurse").wantField("*.Value", encodeBase64(fmt.Sprint("v", target+1)))
-		u.get(history).wantField("Tracked", true).wantHistory("Versions.*.Flags", flags)
+		if u.historyStart() == start {
+			u.get(history).wantField("Tracked", true).wantHistory("Versions.*.Flags", flags)
+		}
 	}
 	verify(u)
 	u.asserting(durable).addPostcondition(nil, verify)
@@ -79,7 +80,8 @@ func keyHistory(u *user) {
 // healthHistory changes the check of an external service, and checks that the history of the
 // service and of its node list exactly the acknowledged changes.
 func healthHistory(u *user) {
-	if !u.recordsHistory() {
+	start := u.historyStart()
+	if start == "" {
 		return
 	}
 	name := u.uniqueName("recorded")
@@ -93,7 +95,7 @@ func healthHistory(u *user) {
 	u.put("catalog/deregister", object{"Node": name, "ServiceID": pick(u.rng, name, "")})
 	verify := func(u *user) {
 		r := u.get("history/" + pick(u.rng, "service/", "node/") + name)
-		if !r.isTruncated() {
+		if r.field("Since") == start && !r.isTruncated() {
 			r.wantHistory("Events.*.To", statuses).wantText(200, "service-registered", "service-deregistered")
 		}
 	}

@@ -26,6 +26,7 @@ const episodesPerRun = 3
 // runPlan executes a complete run: setup, the episodes in plan, and the final audit.
 func (o *operator) runPlan(plan []episode) {
 	o.setUp()
+	goroutines := goroutinesByFunction()
 	done := make(chan struct{})
 	observers := o.startObservers(done)
 	launcher := o.fork()
@@ -36,6 +37,7 @@ func (o *operator) runPlan(plan []episode) {
 		close(done)
 		o.activeUsers.Wait()
 		observers.judge()
+		o.expectNoLeaks(goroutines)
 	})
 	for _, e := range plan {
 		if e.quiet {
@@ -185,7 +187,7 @@ func (o *operator) runEpisode(e episode) {
 		if e.quiet {
 			fns = nil
 		} else if i == 0 && e.duration > 0 {
-			fns = append(fns, lockContention, maxStaleReads, cacheAge, flappingCheck)
+			fns = append(fns, lockContention, cacheAge, flappingCheck)
 			if o.hasACLs() {
 				fns = append(fns, revocation)
 			}

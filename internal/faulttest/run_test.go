@@ -51,6 +51,7 @@ const (
 	wakesPromptly    invariant = "a blocking query returns soon after a change that its agent can see"
 	boundedLag       invariant = "stale reads and DNS are current while a server with a leader is reachable"
 	truthfulHealth   invariant = "a check's status in the catalog follows its target"
+	noLeaks          invariant = "an idle agent holds no goroutine, connection or waiter without an owner"
 	documented       invariant = "the API behaves as documented"
 )
 

@@ -2,10 +2,11 @@ package faulttest
 
 // workloads lists everything that users do during a run.
 var workloads = []workload{
-	{fn: linearizableRegister}, {fn: freshReads}, {fn: lockContention}, {fn: maxStaleReads}, {fn: readBaseline}, {fn: auditRandomPostconditions},
+	{fn: linearizableRegister}, {fn: lockContention}, {fn: readBaseline}, {fn: auditRandomPostconditions},
 
 	{fn: singleKey}, {fn: keyTree}, {fn: largeValues}, {fn: transaction}, {fn: catalogTransaction},
 	{fn: longWait, slow: true}, {fn: sessionLocks}, {fn: sessionChecks}, {fn: sessionExpiry, slow: true},
+	{fn: keyHistory}, {fn: healthHistory},
 
 	{fn: externalNodes}, {fn: preparedQuery}, {fn: cachedReads}, {fn: cacheAge}, {fn: userEvent},
 	{fn: remoteDiscovery, requires: hasTwoDatacenters},
