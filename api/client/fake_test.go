@@ -53,6 +53,8 @@ const (
 	hang                // never responds
 	delayResponse       // applied, but the response takes responseDelay
 	leaderLost          // applied, but the response has status 500
+	forbidden           // status 403
+	rateLimited         // status 429
 )
 
 const responseDelay = 3 * time.Second
@@ -87,6 +89,10 @@ func (l *link) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, errBroken
 	case serverError:
 		return newResponse(r, 500, "No cluster leader", 0), nil
+	case forbidden:
+		return newResponse(r, 403, "Permission denied", 0), nil
+	case rateLimited:
+		return newResponse(r, 429, "rate limit exceeded", 0), nil
 	case hang:
 		<-r.Context().Done()
 		return nil, r.Context().Err()

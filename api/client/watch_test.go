@@ -125,3 +125,29 @@ func TestWatchPollsNonBlockingReadOncePerSecond(t *testing.T) {
 		}
 	})
 }
+
+func TestWatchYieldsEveryChangeAndResetsBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		// An empty value is a failure. The first read repeats the caller's index.
+		script := []string{"a", "b", "a", "a", "", "", "", "", "a", "", "b"}
+		var seen []string
+		var last time.Time
+		reads := 0
+		read := func(_ context.Context, o client.QueryOptions) (v string, _ client.QueryMeta, err error) {
+			if reads == len(script)-1 && time.Since(last) > 200*time.Millisecond {
+				t.Errorf("waited %v after the first failure since a success", time.Since(last))
+			}
+			if v, last = script[reads], time.Now(); v == "" {
+				err = errBroken
+			}
+			reads++
+			return v, client.QueryMeta{Index: uint64(reads)}, err
+		}
+		for v := range client.Watch(t.Context(), client.QueryOptions{Index: 1}, read) {
+			if seen = append(seen, v); reads == len(script) {
+				break
+			}
+		}
+		assertEqual(t, "values", seen, []string{"a", "b", "a", "", "", "", "", "", "b"}, nil)
+	})
+}
