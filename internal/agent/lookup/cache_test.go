@@ -40,7 +40,7 @@ const hang = 24 * time.Hour
 func withRemote(t *testing.T, cfg Config, test func(*remote)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &remote{t: t, remoteState: remoteState{port: 1}}
-		r.Cache = NewCache(t.Context(), cfg, CacheOptions{Datacenter: "dc1", Next: Client{"dc1", server{r}}, Log: slog.New(slog.NewTextHandler(r, nil))})
+		r.Cache = newCheckedCache(t, cfg, CacheOptions{Next: Client{"dc1", server{r}}, Log: slog.New(slog.NewTextHandler(r, nil))})
 		test(r)
 	})
 }

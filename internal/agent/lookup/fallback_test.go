@@ -32,8 +32,8 @@ func withSite(t *testing.T, test func(*testing.T, *site)) {
 			}
 			return ctx.Err()
 		}
-		s.DNSSource = source(NewCache(t.Context(), Config{MaxStale: time.Hour}, CacheOptions{
-			Datacenter: "dc1", Log: slog.New(slog.DiscardHandler),
+		s.DNSSource = source(newCheckedCache(t, Config{MaxStale: time.Hour}, CacheOptions{
+			Log: slog.New(slog.DiscardHandler),
 			Next: finderFunc(func(ctx context.Context, r Request) (a Answer, _ error) {
 				for _, node := range []string{"A", "B", "C"} {
 					a.Instances = append(a.Instances, catalog.Instance{Node: &catalog.Node{Node: node}, Service: new(catalog.Service)})
