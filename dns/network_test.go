@@ -32,6 +32,8 @@ type testNet struct {
 	server *Server
 	client *memnet.Host
 
+	wrapListener func(net.Listener) net.Listener // applied to the server's, if not nil
+
 	mu  sync.Mutex
 	log strings.Builder
 }
@@ -78,11 +80,40 @@ func (n *testNet) start(src Source) {
 	var err error
 	n.server, err = NewServer(n.cfg, src, n.limits, rand.New(rand.NewPCG(1, 1)), slog.New(slog.NewTextHandler(n, nil)))
 	n.must(err)
-	n.must(n.server.Serve(n.listen(host, serverAddr)))
+	packets, listener := n.listen(host, serverAddr)
+	if n.wrapListener != nil {
+		listener = n.wrapListener(listener)
+	}
+	n.must(n.server.Serve(packets, listener))
 	n.t.Cleanup(func() {
-		n.must(n.server.Shutdown(context.Background()))
+		if n.server.draining.Err() == nil {
+			n.must(n.server.Shutdown(context.Background()))
+		}
 		time.Sleep(time.Hour) // let the recursors' delayed replies end
+		n.checkIdle()
 	})
+}
+
+// checkIdle checks that the server has released everything that its queries held.
+func (n *testNet) checkIdle() {
+	n.t.Helper()
+	s := n.server
+	s.offers.mu.Lock()
+	defer s.offers.mu.Unlock()
+	if held := [...]int64{s.queries.Load(), s.conns.Load(), s.waiting.Load(), s.waitingTCP.Load()}; held != [4]int64{} {
+		n.t.Errorf("queries, connections, waiting queries and those over TCP = %v, want none", held)
+	}
+	if s.offers.delayed != 0 {
+		n.t.Errorf("%d queries count as delayed by an offer", s.offers.delayed)
+	}
+	for _, r := range s.recursors.Range {
+		r := r.(*recursor)
+		r.mu.Lock()
+		if len(r.pending)+len(r.domains) > 0 {
+			n.t.Errorf("%s: %d attempts and %d domains remain", r.address, len(r.pending), len(r.domains))
+		}
+		r.mu.Unlock()
+	}
 }
 
 // never is the delay of a reply that is not sent.

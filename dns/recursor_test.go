@@ -3,7 +3,6 @@ package dns
 import (
 	"context"
 	"fmt"
-	"maps"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -157,14 +156,8 @@ func TestDeadRecursorAndDeadDomainAtOnce(t *testing.T) {
 		n.run(network, localFlow, flow{"n%d.dead.example.test.", 800, "SERVFAIL", 4100 * time.Millisecond},
 			flow{"a.b.n%d.example.test.", 50, second, 2200 * time.Millisecond})
 		time.Sleep(n.limits.Time)
-		for _, r := range maps.Collect(n.server.recursors.Range) {
-			r := r.(*recursor)
-			r.mu.Lock()
-			if len(r.pending)+len(r.domains) > 0 {
-				n.t.Errorf("%d attempts and %d domains remain", len(r.pending), len(r.domains))
-			}
-			r.mu.Unlock()
-		}
+		synctest.Wait()
+		n.checkIdle()
 	})
 }
 
