@@ -1,6 +1,8 @@
 package filter_test
 
 import (
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -71,6 +73,7 @@ func TestScripts(t *testing.T) {
 			if err != nil {
 				return err.Error()
 			}
+			checkReflectedSchema(t, c, keep)
 			kept := []string{}
 			for _, a := range zoo {
 				if keep(a) {
@@ -80,6 +83,53 @@ func TestScripts(t *testing.T) {
 			return "kept: " + strings.Join(kept, " ")
 		}
 	})
+}
+
+// checkReflectedSchema checks that the schema that Of derives agrees with the handwritten
+// one, and that no result depends on an earlier call.
+func checkReflectedSchema(t *testing.T, c script.Command, keep func(animal) bool) {
+	if strings.Contains(c.Input, "Young") { // Of supports no lists of structs
+		return
+	}
+	byPointer, err := filter.New(c.Input, filter.Of[*animal]("Young"))
+	if err != nil {
+		t.Fatalf("%s: with the reflected schema: %v", c.Pos, err)
+	}
+	for _, a := range slices.Backward(zoo) {
+		if got, want := byPointer(&a), keep(a); got != want {
+			t.Errorf("%s: the reflected schema keeps %s = %v, want %v", c.Pos, a.Name, got, want)
+		}
+	}
+}
+
+func TestSmallNumbersOmittedFieldsAndSparseMaps(t *testing.T) {
+	type member struct {
+		Secret  string
+		Version uint8
+		Port    uint16
+		Tags    map[string]string
+	}
+	schema := filter.Of[member]("Secret")
+	schema["Known"] = filter.Sparse(func(m member) map[string]string { return m.Tags }, []string{"a", "b", "c"}, filter.Text(filter.Itself))
+	for text, want := range map[string]string{
+		"Version == 200 and Port == 65535": "true",
+		"Port == 200":                      "false",
+		"Secret is empty":                  "error",
+		"Known.a == 1 and Known.b == 2":    "true",
+		`Known.c == ""`:                    "true",
+		`Tags.c == ""`:                     "false",
+		"Known.d is empty":                 "error",
+		"a in Known and c not in Known":    "true",
+		"Known is empty":                   "false",
+	} {
+		got := "error"
+		if keep, err := filter.New(text, schema); err == nil {
+			got = strconv.FormatBool(keep(member{"s", 200, 65535, map[string]string{"a": "1", "b": "2"}}))
+		}
+		if got != want {
+			t.Errorf("%s: got %s, want %s", text, got, want)
+		}
+	}
 }
 
 func TestParseEnforcesLimits(t *testing.T) {
