@@ -46,3 +46,52 @@ func TestTransferOutlivesReplacedSnapshot(t *testing.T) {
 		t.Error("completed transfer is still open")
 	}
 }
+
+// Each follower has its own transfer, which holds one file until it is complete or has stalled.
+func TestTransfersReleaseTheirFiles(t *testing.T) {
+	r, d := newFlakyRig(t)
+	r.must(r.append(raft.Write{Entries: entries(1, 9, 1)}))
+	r.must(r.saveSnapshot(3))
+	out, size := wal.NewOutgoing(r.wal), len(snapshotBody(3))
+	read := func(to raft.NodeID, index raft.Index, offset, n int, wantErr bool) {
+		t.Helper()
+		b, last, err := out.Read(raft.SnapshotRead{To: to, Meta: r.meta(index), Offset: uint64(offset), Max: n})
+		want := snapshotBody(index)[min(size, offset):min(size, offset+n)]
+		if (err != nil) != wantErr || err == nil && (string(b) != want || last != (offset+n >= size)) {
+			t.Fatalf("%s, snapshot %d, %d bytes at %d: Read() = %q, %t, %v", to, index, n, offset, b, last, err)
+		}
+	}
+	expectOpen := func(want int) {
+		t.Helper()
+		if got := d.open - 1; got != want { // one is the segment
+			t.Fatalf("%d snapshots are open, want %d", got, want)
+		}
+	}
+	read("stalled", 3, 0, size-1, false)
+	read("slow", 3, 0, 1, false)
+	read("complete", 3, 0, size, false)
+	read("complete", 3, size, 1, true)
+	read("complete", 3, size+1, 1, true)
+	expectOpen(3)
+	r.must(r.saveSnapshot(4))
+	for i, open := range []int{2, 1, 1} {
+		out.CloseIdle()
+		expectOpen(open)
+		read("slow", 3, i, 1, false)
+	}
+	read("slow", 4, 0, 1, false)
+	read("late", 3, 0, 1, true)
+	expectOpen(1)
+	read("slow", 3, 0, 1, true) // its transfer of that snapshot has ended
+	expectOpen(0)
+
+	read("slow", 4, 0, 0, false)
+	d.failIn = 1
+	read("slow", 4, 0, 1, true)
+	read("slow", 4, size-1, 5, false)
+	out.CloseIdle()
+	expectOpen(0)
+	d.failIn = 1
+	read("slow", 4, 0, 1, true)
+	read("slow", 4, 0, 1, false)
+}

@@ -168,6 +168,7 @@ func (w *WAL) roll() error {
 		old.file.Sync,
 		old.file.Close,
 	); err != nil {
+		old.file.Close()
 		return w.poison(fmt.Errorf("wal: seal a segment: %w", err))
 	}
 	return nil
