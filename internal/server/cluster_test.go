@@ -42,12 +42,14 @@ type node struct {
 	manualLoads bool          // loads complete only when the test calls finishLoad
 	loads       []pendingLoad // pending loads
 
-	readyToStop   bool
-	log           diskLog
-	trace         []string
-	fatal         error
-	snapshotTasks []*SnapshotTask
-	events        []swim.Event
+	readyToStop     bool
+	log             diskLog
+	trace           []string
+	fatal           error
+	recoveryOutcome RecoveryOutcome
+	snapshotTasks   []*SnapshotTask
+	events          []swim.Event
+	checkedStatus   *Status // see checkDerived
 }
 
 // diskLog is a node's durable state.
@@ -161,6 +163,7 @@ func (g *serverGroup) drain() {
 
 func (g *serverGroup) applyEffects(n *node) (progress bool) {
 	e := n.Effects(g.now)
+	g.checkDerived(n, &e)
 	for _, p := range e.SnapshotParts {
 		if p.Offset == 0 {
 			n.log.incomingSnapshot.Reset()
@@ -224,6 +227,7 @@ func (g *serverGroup) applyEffects(n *node) (progress bool) {
 	}
 	n.events = append(n.events, e.Events...)
 	n.readyToStop = n.readyToStop || e.ReadyToStop
+	n.recoveryOutcome = max(n.recoveryOutcome, e.Recovery)
 	if e.Fatal != nil {
 		n.fatal, n.up = e.Fatal, false
 	}

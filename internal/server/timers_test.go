@@ -17,7 +17,7 @@ import (
 // in a map and scans all of them at every step.
 func TestTimersMatchReferenceModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 3))
-	ts, deadlines := newTimers(sizes.Overrides{}), map[string]time.Duration{}
+	ts, deadlines := newTimers(sizes.Overrides{TimerSweep: 2}), map[string]time.Duration{}
 	state, now := kv.New(), time.Duration(0)
 	for index := uint64(1); index < testdepth.Pick[uint64](1000, 5000, 20_000); index++ {
 		now += time.Duration(rng.IntN(50)) * time.Millisecond
@@ -56,8 +56,45 @@ func TestTimersMatchReferenceModel(t *testing.T) {
 		if slices.Sort(got); !slices.Equal(got, want) {
 			t.Fatalf("at %v: expired sessions = %v, want %v", now, got, want)
 		}
+		if index < 300 || index%50 == 0 {
+			if err := ts.check(state); err != nil {
+				t.Fatalf("at %v: %v", now, err)
+			}
+		}
 		if len(ts.heap) > minSweepSize || len(ts.bySession) > len(ts.heap) {
 			t.Fatalf("timers are leaking: %d timers and %d TTLs for %d sessions", len(ts.heap), len(ts.bySession), len(deadlines))
+		}
+	}
+}
+
+// A sweep drops the timers of destroyed sessions from anywhere in the heap, once the heap has
+// reached its minimum size, and again when it has doubled.
+func TestSweepKeepsOnlyRunningTimers(t *testing.T) {
+	for destroyed := range 1 << 6 { // a bit for each session
+		ts, state, index := newTimers(sizes.Overrides{TimerSweep: 6}), kv.New(), uint64(0)
+		apply := func(c kv.Command) {
+			index++
+			state = applyKVCommand(t, state, index, c, func(started []kv.Timer) { ts.start(0, started) })
+		}
+		add := func(id string, ttl int, destroy bool) {
+			session := &kv.Session{ID: id, Node: "n", TTL: time.Duration(ttl) * time.Second, Behavior: kv.BehaviorRelease}
+			if apply(kv.Command{Op: kv.OpSessionCreate, Create: session}); destroy {
+				apply(kv.Command{Op: kv.OpSessionDestroy, Session: id})
+			}
+			ts.sweep(state)
+			if err := ts.check(state); err != nil {
+				t.Fatalf("sessions %06b destroyed: %v", destroyed, err)
+			}
+		}
+		for i, ttl := range []int{10, 40, 20, 50, 60, 30} {
+			add(fmt.Sprint("s", i), ttl, destroyed>>i&1 == 1)
+		}
+		running, added := len(state.Timers()), 0
+		for ; added == 0 || len(ts.heap) > running && added < 20; added++ {
+			add("brief", 10, true)
+		}
+		if want := max(6, 2*running) - running; added != want || len(ts.bySession) != running {
+			t.Errorf("%d running timers: swept after %d more, leaving %d; want after %d", running, added, len(ts.bySession), want)
 		}
 	}
 }
