@@ -30,6 +30,25 @@ func (s *State) checkInvariants(t *testing.T) {
 	}
 	s.checkLocks(t)
 	s.checkSessionIndexes(t)
+	s.checkTimestamps(t)
+}
+
+// checkTimestamps fails the test if a search that relies on the timestamps in a tree
+// misses a record.
+func (s *State) checkTimestamps(t *testing.T) {
+	t.Helper()
+	for key, r := range s.entries.All("", nil) {
+		if got := s.entries.Newest(key, r.modifyIndex()-1, record.modifyIndex); got < r.modifyIndex() {
+			t.Fatalf("the newest entry under %q is at index %d, but the key was written at %d", key, got, r.modifyIndex())
+		}
+	}
+	for _, set := range []tombstones{s.deleted, s.sessions.endedByNode} {
+		for key, tomb := range set.tombs.All("", nil) {
+			if got := set.newest(key, tomb-1); got < tomb {
+				t.Fatalf("the newest tombstone under %q is at index %d, but it has one at %d", key, got, tomb)
+			}
+		}
+	}
 }
 
 // checkLocks fails the test unless every lock is held by exactly one existing session
@@ -65,6 +84,9 @@ func (s *State) checkSessionIndexes(t *testing.T) {
 	for id, sess := range trees.byID.All("", nil) {
 		nodes[strings.ToLower(sess.Node)]++
 		checks += len(sess.Checks())
+		if got, _ := trees.byNode.Get(radix.Key(strings.ToLower(sess.Node), id), nil); got != sess {
+			t.Fatalf("session %q is not indexed under its node %q", id, sess.Node)
+		}
 		for _, check := range sess.Checks() {
 			if got, _ := trees.byCheck.Get(radix.Key(strings.ToLower(sess.Node), check, id), nil); got != sess {
 				t.Fatalf("session %q is not indexed under its check %q", id, check)

@@ -100,6 +100,7 @@ func TestValidate(t *testing.T) {
 		{"an empty prefix", Command{Op: OpDeleteTree}, nil},
 		{"a prefix that is not a valid key", Command{Op: OpDeleteTree, Key: "a/."}, nil},
 		{"a long prefix", Command{Op: OpDeleteTree, Key: strings.Repeat("k", MaxKey+1)}, ErrTooLarge},
+		{"the longest prefix", Command{Op: OpDeleteTree, Key: strings.Repeat("k", MaxKey)}, nil},
 		{"a reap", Command{Op: OpReap}, nil},
 		{"an unknown operation", Command{Op: 99, Key: "k"}, ErrInvalid},
 		{"create with a session", Command{Op: OpSessionCreate, Create: sampleSession}, nil},

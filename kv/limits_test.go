@@ -2,8 +2,12 @@ package kv
 
 import (
 	"errors"
+	"slices"
+	"strings"
 	"testing"
+	"time"
 
+	"praetor/internal/dev/snapshottest"
 	"praetor/internal/lib/radix"
 )
 
@@ -22,6 +26,58 @@ func TestSessionsPerNodeAreLimited(t *testing.T) {
 	}
 	if err := create("other", "n2"); err != nil {
 		t.Errorf("creating a session on another node: %v", err)
+	}
+}
+
+// A session that reaches a limit is stored, and survives the log and a snapshot. One that
+// exceeds it is rejected.
+func TestSessionLimitsAreExact(t *testing.T) {
+	name := func(over int) string { return strings.Repeat("x", maxSessionName+over) }
+	for limit, set := range map[string]func(s *Session, over int){
+		"ID":             func(s *Session, over int) { s.ID = strings.Repeat("~", MaxSessionID+over) },
+		"lowest in ID":   func(s *Session, over int) { s.ID = string(rune('!' - over)) },
+		"highest in ID":  func(s *Session, over int) { s.ID = string(rune('~' + over)) },
+		"name":           func(s *Session, over int) { s.Name = name(over) },
+		"node":           func(s *Session, over int) { s.Node = name(over) },
+		"node check":     func(s *Session, over int) { s.NodeChecks = []string{"a", name(over)} },
+		"service check":  func(s *Session, over int) { s.ServiceChecks = []ServiceCheck{{ID: "a"}, {ID: name(over)}} },
+		"namespace":      func(s *Session, over int) { s.ServiceChecks = []ServiceCheck{{"a", name(over)}} },
+		"shortest check": func(s *Session, over int) { s.ServiceChecks = []ServiceCheck{{ID: "a"[over:]}} },
+		"node checks":    func(s *Session, over int) { s.NodeChecks = slices.Repeat([]string{"c"}, MaxSessionChecks+over) },
+		"service checks": func(s *Session, over int) {
+			s.ServiceChecks = slices.Repeat([]ServiceCheck{{ID: "c"}}, MaxSessionChecks+over)
+		},
+		"longest TTL":    func(s *Session, over int) { s.TTL = MaxSessionTTL + time.Duration(over) },
+		"shortest TTL":   func(s *Session, over int) { s.TTL = -time.Duration(over) },
+		"longest delay":  func(s *Session, over int) { s.LockDelay = MaxLockDelay + time.Duration(over) },
+		"shortest delay": func(s *Session, over int) { s.LockDelay = -time.Duration(over) },
+		"TTL, no node":   func(s *Session, over int) { s.Node, s.TTL = NoNode[:len(NoNode)*(1-over)], time.Duration(1-over) },
+	} {
+		at, beyond := Session{ID: "s", Node: "n", Behavior: BehaviorRelease}, Session{ID: "s", Node: "n", Behavior: BehaviorRelease}
+		set(&at, 0)
+		set(&beyond, 1)
+		txn := New().Txn()
+		if _, err := txn.Apply(1, Command{Op: OpSessionCreate, Create: &beyond}); !errors.Is(err, ErrInvalid) {
+			t.Errorf("%s: beyond the limit, got %v, want ErrInvalid", limit, err)
+		}
+		create, err := DecodeCommand(AppendCommand(nil, Command{Op: OpSessionCreate, Create: &at}))
+		if err != nil {
+			t.Fatalf("%s: %v", limit, err)
+		}
+		for _, c := range []Command{create, {Op: OpAcquire, Key: "k", Session: at.ID}, {Op: OpSessionDestroy, Session: at.ID}} {
+			if ok, err := txn.Apply(1, c); !ok {
+				t.Fatalf("%s: operation %d failed at the limit: %v", limit, c.Op, err)
+			}
+			txn = snapshottest.Reload(t, txn.Commit(), Load).Txn()
+		}
+	}
+}
+
+func TestOnlySessionWithTTLAndNoChecksIsTimed(t *testing.T) {
+	for i, s := range []Session{{TTL: 1}, {}, {TTL: 1, NodeChecks: []string{"c"}}, {TTL: 1, ServiceChecks: []ServiceCheck{{ID: "c"}}}} {
+		if s.Timed() != (i == 0) {
+			t.Errorf("Timed() = %v for %+v", s.Timed(), s)
+		}
 	}
 }
 

@@ -2,11 +2,14 @@ package kv
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
 
 	"praetor/internal/dev/snapshottest"
 	"praetor/internal/lib/radix"
@@ -117,6 +120,28 @@ func equalEntries(a, b Entry) bool {
 		a.CreateIndex == b.CreateIndex && a.ModifyIndex == b.ModifyIndex
 }
 
+// readAll returns the results and indexes of reads of every kind.
+func readAll(s *State, since uint64) (lines []string) {
+	add := func(values ...any) {
+		line, _ := json.Marshal(values)
+		lines = append(lines, string(line))
+	}
+	for _, key := range []string{"", "a", "a/b", "ab/", "c/c", "k", "k1", "never"} {
+		add(s.Get(key, nil))
+		add(s.List(key, nil))
+		add(s.Keys(key, "/", nil))
+		add(s.Changes(key, since, nil))
+	}
+	for i := range 9 {
+		add(s.Session(fmt.Sprint("s", i), nil))
+		add(s.NodeSessions(fmt.Sprint("N", i), nil))
+		add(s.Held(fmt.Sprint("s", i)))
+	}
+	add(s.Sessions(nil))
+	add(s.Timers(), s.Len(), s.Tombstones(), s.NumSessions(), s.HasSessions())
+	return lines
+}
+
 func TestReplicasWithSameLogHaveSameHash(t *testing.T) {
 	rng := rand.New(rand.NewPCG(2, 2))
 	unbatched, batched := New(), New()
@@ -136,6 +161,9 @@ func TestReplicasWithSameLogHaveSameHash(t *testing.T) {
 			batched.checkInvariants(t)
 			if unbatched.Hash() != batched.Hash() {
 				t.Fatalf("hashes differ at index %d", index)
+			}
+			if d := cmp.Diff(readAll(unbatched, index-20), readAll(batched, index-20)); d != "" {
+				t.Fatalf("reads differ at index %d (-original +loaded):\n%s", index, d)
 			}
 			txn = batched.Txn()
 		}

@@ -133,6 +133,116 @@ func TestMergeLeavesLockedKeysUnchanged(t *testing.T) {
 	}
 }
 
+// A semaphore's list of holders is kept, and reported once, if it has any contender.
+func TestMergeKeepsHoldersOfSemaphoresInUse(t *testing.T) {
+	txn := New().Txn()
+	for _, id := range []string{"s1", "s2"} {
+		txn.Apply(1, Command{Op: OpSessionCreate, Create: &Session{ID: id, Node: "n", Behavior: BehaviorRelease}})
+	}
+	for key, id := range map[string]string{"both/s1": "s1", "both/s2": "s2", "second/s2": "s2", "other/s2": "s1", "bare/s1": "s1"} {
+		txn.Apply(2, Command{Op: OpAcquire, Key: key, Session: id})
+	}
+	for _, prefix := range []string{"both/", "second/", "other/", "idle/"} {
+		txn.Apply(3, Command{Op: OpSet, Key: prefix + semaphoreKey})
+	}
+	var reported []string
+	s := txn.Commit().Merge(10, New(), func(key, _ string) { reported = append(reported, key) })
+	s.checkInvariants(t)
+	want := []string{"bare/s1", "both/.lock", "both/s1", "both/s2", "other/s2", "second/.lock", "second/s2"}
+	slices.Sort(reported)
+	if keys, _ := s.Keys("", "", nil); !slices.Equal(keys, want) || !slices.Equal(reported, want) {
+		t.Errorf("kept %q and reported %q, want %q", keys, reported, want)
+	}
+}
+
+// withoutIndexes returns the keys, sessions and timers of s, with all indexes set to 0.
+func withoutIndexes(s *State) (all []any) {
+	for _, e := range s.Scan(Listing{}) {
+		e.CreateIndex, e.ModifyIndex = 0, 0
+		all = append(all, e)
+	}
+	for _, stored := range s.sessions.byID.All("", nil) {
+		sess := *stored
+		sess.CreateIndex, sess.ModifyIndex = 0, 0
+		all = append(all, sess)
+	}
+	for _, timer := range s.Timers() {
+		timer.Index = 0
+		all = append(all, timer)
+	}
+	return all
+}
+
+func TestReplaceReproducesSavedStateAndRestartsTimers(t *testing.T) {
+	rng := rand.New(rand.NewPCG(5, 6))
+	for round := range 60 {
+		current, index := randomLockedState(t, rng)
+		saved, _ := randomLockedState(t, rng)
+		if round%2 == 0 { // most records are the same in both
+			saved = current
+		}
+		txn := current.Txn()
+		for range 10 {
+			txn.Apply(index, randomLockCommand(rng, index, current))
+			index++
+		}
+		txn.Replace(index, saved)
+		s := txn.Commit()
+		s.checkInvariants(t)
+		if d := cmp.Diff(withoutIndexes(saved), withoutIndexes(s)); d != "" {
+			t.Fatalf("round %d (-saved +restored):\n%s", round, d)
+		}
+		started, running := txn.StartedTimers(), s.Timers()
+		if !sameTimers(started, running) {
+			t.Fatalf("round %d: started the timers %+v, want %+v", round, started, running)
+		}
+	}
+}
+
+func TestReplaceComparesEveryFieldOfSession(t *testing.T) {
+	withSession := func(sess Session) *State {
+		txn := New().Txn()
+		txn.Apply(1, Command{Op: OpSessionCreate, Create: &sess})
+		return txn.Commit()
+	}
+	for i, edit := range []func(*Session){
+		func(*Session) {},
+		func(s *Session) { s.Name = "job" },
+		func(s *Session) { s.Node = "n2" },
+		func(s *Session) { s.Behavior = BehaviorDelete },
+		func(s *Session) { s.LockDelay = 1 },
+		func(s *Session) { s.TTL = 1 },
+		func(s *Session) { s.NodeChecks = []string{"c"} },
+		func(s *Session) { s.ServiceChecks = []ServiceCheck{{ID: "c"}} },
+	} {
+		sess := Session{ID: "s", Node: "n1", Behavior: BehaviorRelease}
+		txn := withSession(sess).Txn()
+		edit(&sess)
+		txn.Replace(2, withSession(sess))
+		sess.CreateIndex, sess.ModifyIndex = uint64(min(i+1, 2)), uint64(min(i+1, 2))
+		if got, _ := txn.Commit().Session("s", nil); !cmp.Equal(got, &sess) {
+			t.Errorf("restored %+v, want %+v", got, sess)
+		}
+	}
+}
+
+func TestImportKeepsEntriesAndTheirIndexes(t *testing.T) {
+	entries := []*Entry{{Key: "a/1", CreateIndex: 2, ModifyIndex: 90, Flags: 1}, {Key: "a/2", ModifyIndex: 5}, {Key: "b", ModifyIndex: 99}}
+	s, err := Import(entries)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.checkInvariants(t)
+	if got, _ := s.List("", nil); !cmp.Equal(got, entries) {
+		t.Errorf("imported %+v, want %+v", got, entries)
+	}
+	for _, bad := range []*Entry{{Key: "c", Session: "s"}, {Key: "c/.."}, {Key: "c", Value: make([]byte, MaxValue+1)}} {
+		if _, err := Import(append(entries, bad)); err == nil {
+			t.Errorf("imported the invalid entry %q", bad.Key)
+		}
+	}
+}
+
 func TestRestoreWakesOnlyKeyWaiters(t *testing.T) {
 	s := New()
 	var woken []string
