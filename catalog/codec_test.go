@@ -59,6 +59,7 @@ func TestCommandsRoundTrip(t *testing.T) {
 		sampleRegisterCommand(),
 		{Op: OpRegister, Registration: Registration{Node: Node{Node: "n", Address: "a"}}},
 		{Op: OpDeregister, Deregistration: Deregistration{Node: "n", ServiceID: "s", CheckID: "c"}},
+		{Op: OpRegister, Registration: Registration{Checks: []Check{{CheckID: "a"}, {CheckID: "b", Definition: "{}"}, {CheckID: "c"}}}},
 		{Op: OpReap, UpTo: 1 << 40},
 		{Op: OpCreateQuery, Query: sampleQuery()},
 		{Op: OpUpdateQuery, Query: &Query{ID: "i", Service: ServiceQuery{

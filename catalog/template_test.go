@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"errors"
+	"reflect"
 	"strings"
 	"testing"
 )
@@ -62,4 +63,24 @@ func FuzzTemplate(f *testing.F) {
 			t.Fatal("expansion modified the stored query")
 		}
 	})
+}
+
+// Expanding a template rewrites each of its strings, and leaves the stored query unchanged.
+func TestExpansionCoversEveryString(t *testing.T) {
+	fill := func(s string) ServiceQuery {
+		return ServiceQuery{
+			Service: s, Near: s, IgnoreCheckIDs: []string{"c", s}, Tags: []string{"t", s},
+			NodeMeta: map[string]string{"a": s, "b": s}, ServiceMeta: map[string]string{"a": s, "b": s},
+			Failover: QueryFailover{Datacenters: []string{"d", s}, Targets: []QueryTarget{{s, s}, {s, s}}},
+		}
+	}
+	const text = "${name.prefix}|${name.suffix}|${match(1)}${match(2)}"
+	stored := newTemplate(&Query{Name: "Geo", Template: QueryTemplate{Regexp: "-(.)"}, Service: fill(text)})
+	for requested, want := range map[string]string{"gEO-Db": "Geo|-Db|D", "geo": "Geo||", "geo-\u212a": "Geo|-k|\u212a"} {
+		q, err := stored.instantiate(requested)
+		if err != nil || !reflect.DeepEqual(q.Service, fill(want)) || !reflect.DeepEqual(stored.query.Service, fill(text)) {
+			t.Errorf("%q expands to %+v, %v, and leaves %+v; want %q in every string",
+				requested, q.Service, err, stored.query.Service, want)
+		}
+	}
 }
