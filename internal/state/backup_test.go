@@ -99,6 +99,23 @@ func TestRestoreNeverDecreasesIndexes(t *testing.T) {
 	}
 }
 
+func TestUploadMayAnnounceTheLargestSize(t *testing.T) {
+	v := mustApply(t, NewMachine().View, BeginRestoreCommand(7, MaxRestoreSize), RestoreChunkCommand(7, 0, []byte("a")),
+		RestoreChunkCommand(7, 1, []byte("b")))
+	wantEqual(t, "the loaded upload", reloadView(t, v).Upload, v.Upload)
+}
+
+func TestRestoreFailsOnlyBeyondItsHeadroom(t *testing.T) {
+	cmds := backupCommands(7, saveState(t, NewMachine().View), 1000)
+	for over := range uint64(2) {
+		late := *mustApply(t, NewMachine().View, cmds[:len(cmds)-1]...)
+		late.Index += restoreHeadroom - 1 + over
+		if v, res, _, _ := late.Apply(cmds[len(cmds)-1]); res.OK != (over == 0) || res.Index != late.Index+1 || v.Backup != nil {
+			t.Errorf("%d entries beyond the headroom: got %+v, with the pending backup %v", over, res, v.Backup)
+		}
+	}
+}
+
 func TestRestorePreservesAgentNodes(t *testing.T) {
 	agent := func(name, address string, port int) []byte {
 		return RegisterCommand(catalog.Registration{

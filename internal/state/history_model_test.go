@@ -26,7 +26,7 @@ func randomHistoryCommand(r *rand.Rand, v *View) []byte {
 	case 2:
 		return [][]byte{UntrackCommand(prefix), PurgeCommand(key, false), PurgeCommand(prefix, true)}[r.IntN(3)]
 	case 3:
-		return RevertCommand(Revert{Key: prefix, Recurse: true, To: v.ClientIndex() - r.Uint64N(min(v.Index, 9))})
+		return RevertCommand(Revert{Key: prefix, Recurse: true, To: v.ClientIndex() - r.Uint64N(min(max(v.Index, 1), 9))})
 	case 4:
 		return KVCommand(kv.Command{Op: kv.OpDeleteTree, Key: prefix})
 	case 5, 6:
@@ -165,6 +165,7 @@ func TestHistoryMatchesModel(t *testing.T) {
 				limits = DefaultHistoryLimits
 			}
 			v, cmd := NewMachine().View, SweepCommand(limits)
+			queries := rand.New(rand.NewPCG(seed, 1))
 			var log []Entry
 			var views []*View
 			for i := range 300 {
@@ -178,6 +179,10 @@ func TestHistoryMatchesModel(t *testing.T) {
 				keys, _ := v.KeyHistory("", true, HistoryQuery{}, nil)
 				for _, lost := range keys.Truncated {
 					evictions[lost.Reason] = true
+				}
+				if i%8 == 0 {
+					checkKeyQueries(t, queries, v)
+					checkHealthQueries(t, queries, views, unlimited)
 				}
 				cmd = randomHistoryCommand(r, v)
 			}

@@ -18,7 +18,7 @@ func restoreWithMerge(t *testing.T, current, backup *View) (v *View, report []st
 	cmds := backupCommands(7, saveState(t, backup), 100)
 	v, res, _, err := mustApply(t, current, cmds[:len(cmds)-1]...).Apply(MergeBackupCommand(7, RestoreTarget{Datacenter: "here"}))
 	var notes []Note
-	if err != nil || !res.OK || json.Unmarshal(res.Data, &notes) != nil || v.Level != MergeLevel {
+	if err != nil || !res.OK || json.Unmarshal(res.Data, &notes) != nil || v.Level != max(current.Level, MergeLevel) {
 		t.Fatalf("Apply() = %+v, %v, want OK with notes at MergeLevel", res, err)
 	}
 	for _, n := range notes {
@@ -88,6 +88,67 @@ func TestMergeKeepsAndReportsDataUsedBySessions(t *testing.T) {
 	if _, report := restoreWithMerge(t, v, v); report != nil {
 		t.Errorf("restoring the current state reported %q, want no notes", report)
 	}
+}
+
+// An external node is kept if any check of any of its sessions would not survive the
+// restore. Otherwise, it is restored.
+func TestMergeKeepsNodeOnlyIfSessionWouldEnd(t *testing.T) {
+	node := func(address string, edit func(*catalog.Registration)) []byte {
+		r := catalog.Registration{
+			Node: catalog.Node{Node: "db", ID: "id", Address: address}, Service: &catalog.Service{Service: "db"},
+			Checks: []catalog.Check{{CheckID: "a", Status: catalog.Passing}, {CheckID: "b", Status: catalog.Passing}},
+		}
+		edit(&r)
+		return RegisterCommand(r)
+	}
+	session := func(id string, checks ...string) []byte {
+		sess := &kv.Session{ID: id, Node: "db", NodeChecks: checks, Behavior: kv.BehaviorRelease}
+		return KVCommand(kv.Command{Op: kv.OpSessionCreate, Create: sess})
+	}
+	current := mustApply(t, NewMachine().View, node("kept", func(*catalog.Registration) {}), session("s1"), session("s2", "a", "b"))
+	for i, edit := range []func(*catalog.Registration){
+		func(r *catalog.Registration) { r.Checks[1].Status = catalog.Warning },
+		func(r *catalog.Registration) { r.Checks[1].Status = catalog.Critical },
+		func(r *catalog.Registration) { r.Checks[1].ServiceID = "db" },
+		func(r *catalog.Registration) { r.Checks = r.Checks[:1] },
+		func(r *catalog.Registration) { r.Checks = append(r.Checks, catalog.Check{CheckID: catalog.SerfHealth}) },
+		func(r *catalog.Registration) { r.Node.ID = "other" },
+		func(r *catalog.Registration) { r.Node.Node, r.Node.ID = "renamed", "ID" },
+	} {
+		v, _ := restoreWithMerge(t, current, mustApply(t, NewMachine().View, node("restored", edit)))
+		nodes, _ := v.Catalog.Nodes(nil)
+		if len(nodes) != 1 || (nodes[0].Address == "restored") != (i == 0) || v.KV.NumSessions() != 2 {
+			t.Errorf("case %d: got %d nodes, the first %+v, and %d sessions", i, len(nodes), nodes[0], v.KV.NumSessions())
+		}
+	}
+}
+
+func TestMergeReportsWhatTheBackupLacks(t *testing.T) {
+	agent := func(port int) []byte {
+		return RegisterCommand(catalog.Registration{
+			Node: nodeReg("n1").Node, Service: &catalog.Service{ID: "z", Service: "web", Port: port},
+			Checks: []catalog.Check{{CheckID: catalog.SerfHealth}},
+		})
+	}
+	first := RegisterCommand(catalog.Registration{Node: nodeReg("n1").Node, Service: &catalog.Service{Service: "api"}})
+	current := applyAt(t, NewMachine().View, 1, TrackCommand("a/"), SetAutopilotCommand(DefaultAutopilot), first, agent(1))
+	for port, more := range map[int]string{1: "", 2: "\n1 x node kept with its present services: its agent owns it: \"n1\""} {
+		_, report := restoreWithMerge(t, current, mustApply(t, NewMachine().View, agent(port), first))
+		want := "1 x autopilot configuration kept: the backup has none\n1 x key history discarded: the backup has none" + more
+		wantEqual(t, "report", strings.Join(report, "\n"), want)
+	}
+}
+
+func TestBackupBelongsToDatacenterOfItsLiveAgents(t *testing.T) {
+	node := func(name, datacenter, check, status string) []byte {
+		return RegisterCommand(catalog.Registration{
+			Node: catalog.Node{Node: name, Address: "a", Datacenter: datacenter}, Checks: []catalog.Check{{CheckID: check, Status: status}},
+		})
+	}
+	v := mustApply(t, NewMachine().View, node("a", "", "up", catalog.Passing), node("b", "oldest", "up", catalog.Passing),
+		node("c", "old", catalog.SerfHealth, catalog.Critical))
+	live := mustApply(t, v, node("d", "new", catalog.SerfHealth, catalog.Passing))
+	wantEqual(t, "datacenters", []string{datacenterOf(v.Catalog), datacenterOf(live.Catalog)}, []string{"oldest", "new"})
 }
 
 func TestNoteCountsTheNamesThatItOmits(t *testing.T) {

@@ -294,3 +294,38 @@ func TestTransactionInvalidatesDependentSessions(t *testing.T) {
 		}
 	}
 }
+
+func TestVerbsAreParsedAndClassified(t *testing.T) {
+	for v := VerbGet; v < verbEnd; v++ {
+		forKey, _ := ParseVerb(v.String(), true)
+		_, forRow := ParseVerb(v.String(), false)
+		reads := strings.HasPrefix(v.String(), "get") || strings.HasPrefix(v.String(), "check")
+		if forKey != v || forRow != (v <= VerbDeleteCAS) || v.IsWrite() == reads {
+			t.Errorf("%v is parsed as %v; valid for rows: %v, IsWrite: %v", v, forKey, forRow, v.IsWrite())
+		}
+	}
+}
+
+func TestReadTxnOmitsHiddenKeys(t *testing.T) {
+	v := mustApply(t, NewMachine().View, putCommand("a/1", "x"), putCommand("a/2", "x"), putCommand("a/3", "x"), putCommand("b", "x"))
+	tree := keyOp(VerbGetTree, "a/", "", 0)
+	tree.Visible = func(key string) (bool, string) { return key != "a/2", key + "\x00" }
+	var keys []string
+	for _, r := range v.ReadTxn([]Operation{tree, keyOp(VerbGetTree, "a/", "", 0)}).Results {
+		keys = append(keys, r.Entry.Key)
+	}
+	wantEqual(t, "keys", keys, []string{"a/1", "a/3", "a/1", "a/2", "a/3"})
+}
+
+func TestResultsMayFillTheirBudgetExactly(t *testing.T) {
+	v := mustApply(t, NewMachine().View, RegisterCommand(nodeReg("n1")), putCommand("a", "x"))
+	n, _ := v.Catalog.Node("n1", nil)
+	size := len("a"+"x") + 64 + 1 + len(catalog.AppendRow(nil, catalog.Row{Node: n}))
+	for over := range 2 {
+		s := stores{kvState: v.KV, catalogState: v.Catalog}
+		out := s.runOps(v.Index, []Operation{rowOp(VerbGet, nodeReg("n1"), 0), keyOp(VerbGetTree, "", "", 0)}, size-over)
+		if len(out.Errors) != over || len(out.Results) != 2-2*over {
+			t.Errorf("%d bytes over the budget: got %+v", over, out)
+		}
+	}
+}
