@@ -83,10 +83,25 @@ func (a *API) txn(c *call) (any, error) {
 	defer c.lane.Release()
 	out := v.ReadTxn(ops)
 	// A server that has not caught up since its restart cannot report data as absent.
-	if len(out.Errors) > 0 || len(out.Results) < len(ops) {
-		err = state.ConfirmAbsence(a.cfg.Store)
+	if err := state.ConfirmAbsence(a.cfg.Store); err != nil && (len(out.Errors) > 0 || readsAbsentKey(v, ops)) {
+		return nil, err
 	}
-	return c.txnOutcomeResponse(out), err
+	return c.txnOutcomeResponse(out), nil
+}
+
+// readsAbsentKey reports whether an operation finds no key. The number of results does not
+// show this, because get-or-empty always has one, and get-tree may have many.
+func readsAbsentKey(v *state.View, ops []state.Operation) bool {
+	return slices.ContainsFunc(ops, func(op state.Operation) bool {
+		if op.Entry == nil {
+			return false
+		}
+		if op.Verb == state.VerbGetTree {
+			return readKeyPage(v.KV, kv.Listing{Prefix: op.Entry.Key, Visible: op.Visible}, 1).entries == nil
+		}
+		e, _ := v.KV.Get(op.Entry.Key, nil)
+		return e == nil
+	})
 }
 
 // lacksSession reports whether op is a lock or unlock operation without a session.
