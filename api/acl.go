@@ -122,10 +122,31 @@ func readRow[R aclRow](a *API, find func(*acl.State, string, *radix.Waiter) R, c
 		}
 		return a.readACL(c, func(s *acl.State, w *radix.Waiter) any {
 			if r := find(s, c.pathArg, w); r != zero {
+				watchLinks(s, r, w)
 				return convert(c, s, r)
 			}
 			return NotFoundf("Requested %s does not exist: %v", zero.Kind(), acl.ErrNotFound)
 		})
+	}
+}
+
+// watchLinks registers w on the policies and roles that r links to, directly or through a
+// role, because a response includes their current names.
+func watchLinks(s *acl.State, r acl.Row, w *radix.Waiter) {
+	var policies []acl.Link
+	switch r := r.(type) {
+	case *acl.Role:
+		policies = r.Policies
+	case *acl.Token:
+		policies = r.Policies
+		for _, l := range r.Roles {
+			if role := acl.Get[*acl.Role](s, l.ID, w); role != nil {
+				watchLinks(s, role, w)
+			}
+		}
+	}
+	for _, l := range policies {
+		acl.Get[*acl.Policy](s, l.ID, w)
 	}
 }
 

@@ -126,6 +126,7 @@ func (a *API) readToken(c *call, accessor string, isSelf bool) (any, error) {
 		if t == nil {
 			return errTokenNotFound
 		}
+		watchLinks(s, t, w)
 		if t = toAPIToken(s, t, isSelf || c.canReadSecrets()); c.params.flag("expanded") {
 			return a.expandToken(c, s, t)
 		}
