@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"crypto/sha256"
 	"errors"
 	"io"
 	"math/rand/v2"
@@ -99,6 +100,58 @@ func buildArchive(files ...string) []byte {
 	return gzipBytes(out.Bytes())
 }
 
+func sumOf(name, content string) string {
+	sum := sha256.Sum256([]byte(content))
+	return sumLine(sum[:], name)
+}
+
+// archiveWithMeta builds an archive with a one-byte state and correct checksums.
+func archiveWithMeta(meta string) []byte {
+	return buildArchive("meta.json", meta, "state.bin", "x", "SHA256SUMS", sumOf("meta.json", meta)+sumOf("state.bin", "x"))
+}
+
+func TestScanVerifiesStateThatIsNotConsumed(t *testing.T) {
+	data := archiveWithMeta(`{"Version":2,"Size":1}`)
+	if meta, err := Scan(bytes.NewReader(data), func(io.Reader, int64) error { return nil }); err != nil || meta.Version != OwnVersion {
+		t.Errorf("Scan() = %+v, %v; want version 2", meta, err)
+	}
+	if _, err := Scan(bytes.NewReader(data), func(io.Reader, int64) error { return io.EOF }); err != io.EOF {
+		t.Errorf("Scan() = %v, want the error from consume", err)
+	}
+}
+
+// flakyWriter fails one write, after accepting the given number.
+type flakyWriter struct{ accepts int }
+
+func (w *flakyWriter) Write(b []byte) (int, error) {
+	if w.accepts--; w.accepts == -1 {
+		return 0, io.ErrClosedPipe
+	}
+	return len(b), nil
+}
+
+func TestWriteReportsEveryFailedWrite(t *testing.T) {
+	for accepts := 0; ; accepts++ {
+		w := &flakyWriter{accepts}
+		if err := Write(w, sample, saveSample); (err != nil) != (w.accepts < 0) {
+			t.Fatalf("with a failure after %d writes: Write() = %v", accepts, err)
+		} else if err == nil {
+			break
+		}
+	}
+	calls := 0
+	err := Write(io.Discard, sample, func(w io.Writer) error {
+		if saveSample(w); calls > 0 {
+			return io.ErrClosedPipe
+		}
+		calls++
+		return nil
+	})
+	if !errors.Is(err, io.ErrClosedPipe) {
+		t.Errorf("Write() = %v, want the error from the second call of save", err)
+	}
+}
+
 func TestReadRejectsInvalidArchives(t *testing.T) {
 	for name, test := range map[string]struct {
 		b       []byte
@@ -111,6 +164,16 @@ func TestReadRejectsInvalidArchives(t *testing.T) {
 		"one file twice":     {buildArchive("meta.json", "{}", "meta.json", "{}"), "twice"},
 		"no checksums":       {buildArchive("meta.json", "{}", "state.bin", "x", "SHA256SUMS", ""), "no line for meta.json"},
 		"a foreign checksum": {buildArchive("meta.json", "{}", "state.bin", "x", "SHA256SUMS", "00  passwd\n"), "has the unexpected line"},
+		"no state checksum":  {buildArchive("meta.json", "{}", "state.bin", "x", "SHA256SUMS", sumOf("meta.json", "{}")), "for state.bin"},
+		"no state":           {buildArchive("meta.json", "{}", "SHA256SUMS", ""), "state.bin is missing"},
+		"no checksum file":   {buildArchive("meta.json", "{}", "state.bin", "x"), "SHA256SUMS is missing"},
+		"large metadata":     {buildArchive("meta.json", strings.Repeat(" ", maxMetaSize+1)), "at most"},
+		"large checksums":    {buildArchive("SHA256SUMS", strings.Repeat(" ", maxSumsSize+1)), "at most"},
+		"invalid metadata":   {archiveWithMeta("["), "decode meta.json"},
+		"version 0":          {archiveWithMeta(`{"Size":1}`), "unsupported version"},
+		"version 3":          {archiveWithMeta(`{"Version":3,"Size":1}`), "unsupported version"},
+		"a short state":      {archiveWithMeta(`{"Version":2,"Size":2}`), "says 2"},
+		"a long state":       {archiveWithMeta(`{"Version":1}`), "says 0"},
 		"a large state":      {buildArchive("meta.json", "{}", "state.bin", strings.Repeat("x", 101)), "at most 100"},
 	} {
 		if _, _, err := Read(bytes.NewReader(test.b), 100); err == nil || !strings.Contains(err.Error(), test.wantErr) {
