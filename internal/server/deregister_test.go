@@ -149,3 +149,55 @@ func TestNodeUnknownToGossipKeepsTimedSession(t *testing.T) {
 	g.waitUntil("the session ends", 2*sessionTTL+10*time.Second, func() bool { return !g.sessionExists("timed") })
 	g.waitUntil("the node is deregistered", time.Second, func() bool { return nodeStatus(g.leader(), "lost") == "absent" })
 }
+
+// Only operations that would end a timed session fail, however they name the node.
+func TestWhichOperationsATimedSessionPrevents(t *testing.T) {
+	g, l := soleLeader(t)
+	ext, web, check := catalog.Node{ID: "4f1c", Node: "ext", Address: "10.9.9.9"}, &catalog.Service{ID: "web", Service: "web"}, "c"
+	full := catalog.Registration{Node: ext, Service: web, Checks: []catalog.Check{{Node: "ext", CheckID: check, Name: check}}}
+	g.mustApply(l, state.RegisterCommand(full))
+	g.createSession(l, kv.Session{ID: "plain", Node: "ext"})
+	g.createSession(l, timedSession("ext"))
+	named := func(id, name string) *catalog.Registration {
+		return &catalog.Registration{Node: catalog.Node{ID: id, Node: name, Address: ext.Address}}
+	}
+	prevented := []state.Operation{
+		{Verb: state.VerbDelete, Row: named("", "ext")}, {Verb: state.VerbDeleteCAS, Row: named("", "ext")},
+		{Verb: state.VerbDelete, Row: named(ext.ID, "other")},
+		{Verb: state.VerbSet, Row: named(ext.ID, "new")}, {Verb: state.VerbCAS, Row: named(ext.ID, "new")},
+	}
+	allowed := []state.Operation{
+		{Verb: state.VerbSet, Row: named(ext.ID, "EXT")}, {Verb: state.VerbSet, Row: named("", "new")},
+		{Verb: state.VerbSet, Row: named("id-1", "new")}, {Verb: state.VerbDelete, Row: named("", "n1")},
+		{Verb: state.VerbGet, Row: named("", "ext")}, keyOperation(state.VerbDelete, "ext"),
+		{Verb: state.VerbDelete, Row: &catalog.Registration{Node: ext, Service: web}},
+		{Verb: state.VerbDelete, Row: &catalog.Registration{Node: ext, Checks: full.Checks}},
+	}
+	errs := l.checkTxnDeletions(state.KindTxn, state.TxnCommand(append(allowed, prevented...))[state.CommandHeaderSize:])
+	if len(errs) != len(prevented) || errs[0].Op != len(allowed) {
+		t.Errorf("got %+v, want errors for the last %d operations", errs, len(prevented))
+	}
+	for _, d := range []catalog.Deregistration{{Node: "ext", ServiceID: "web"}, {Node: "ext", CheckID: check}} {
+		if g.mustApply(l, state.DeregisterCommand(d)); nodeStatus(l, "ext") != "unchecked" {
+			t.Errorf("after deregistering %+v, the node is %s", d, nodeStatus(l, "ext"))
+		}
+	}
+
+	// A registration that cancels the removal is two entries, and is answered after the second.
+	g.mustApply(l, state.DeregisterCommand(catalog.Deregistration{Node: "ext"}))
+	if res := g.mustApply(l, state.RegisterCommand(full)); res.Index != l.View().Index {
+		t.Errorf("the registration was answered at index %d, want %d", res.Index, l.View().Index)
+	}
+}
+
+func TestRenamedMemberWaitsForItsTimedSession(t *testing.T) {
+	g, l, a, _ := trio(t)
+	g.createSession(l, kv.Session{ID: "timed", Node: a.cfg.Name, TTL: 2 * time.Second})
+	a.Pool.Leave(g.now)
+	g.advance(500 * time.Millisecond)
+	g.restart(a, func(c *Config) { c.Name = "renamed" })
+	if g.advance(2 * time.Second); !g.sessionExists("timed") {
+		t.Fatal("the session ended before its time")
+	}
+	g.waitUntil("the new name is registered", 2*time.Second, func() bool { return nodeStatus(l, "renamed") == catalog.Passing })
+}

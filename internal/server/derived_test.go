@@ -24,8 +24,9 @@ func (g *serverGroup) checkDerived(n *node, e *Effects) {
 	}
 	err := cmp.Or(n.checkWrites(), n.checkBarriers(), n.checkDeadline())
 	if st := n.Status(); err == nil && (st != n.checkedStatus || len(e.Events) > 0 || len(e.Writes) > 0) {
+		old := n.checkedStatus
 		n.checkedStatus = st
-		err = cmp.Or(n.checkStatus(), n.checkAddresses(), n.checkLeaderTimers())
+		err = cmp.Or(n.checkStatus(g.now, old), n.checkAddresses(), n.checkLeaderTimers())
 	}
 	if err == nil && n.View() != n.machine.View && len(e.Writes) > 0 {
 		err = errors.New("readers do not see the newest View")
@@ -163,15 +164,20 @@ func (s *Server) checkDeadline() (err error) {
 	return err
 }
 
-// checkStatus compares the published Status, which reuses parts of its predecessor, with one
-// that is built from scratch.
-func (s *Server) checkStatus() error {
+// checkStatus compares the published Status, which reuses parts of its predecessor old, with
+// one that is built from scratch.
+func (s *Server) checkStatus(now time.Duration, old *Status) error {
 	got, r := *s.Status(), s.raft
 	want := Status{
-		Leading: s.isLeader(), Leader: r.Leader(), LeaderSince: got.LeaderSince, Term: r.Term(), Role: r.Role(), Identity: s.identity(),
+		Leading: s.isLeader(), Leader: r.Leader(), LeaderSince: now, Term: r.Term(), Role: r.Role(), Identity: s.identity(),
 		Config: r.Config(), ConfigIndex: r.ConfigIndex(), configTerm: r.ConfigTerm(),
 		Applied: s.machine.View.Index, Commit: r.Committed(), Last: r.LastIndex(),
 		Level: s.clusterLevel(), BlockedReason: s.blockedReason(),
+	}
+	if old == nil {
+		want.LeaderSince = got.LeaderSince
+	} else if old.Leader == want.Leader && old.Term == want.Term {
+		want.LeaderSince = old.LeaderSince
 	}
 	if a := s.addrOf(r.Leader()); r.Leader() != "" && a.IsValid() {
 		want.Address = a.String()

@@ -132,3 +132,38 @@ func TestSecondRecoveryWaitsOnlyIfItWasRequestedBeforeTheFirst(t *testing.T) {
 	first = g.startAndJoin(0, nil, first.log)
 	g.waitUntil("n1 stops", time.Minute, func() bool { return first.fatal != nil })
 }
+
+// A leader adopts a term of a later epoch only from a voter that may have recovered the cluster.
+func TestWhoMayAnnounceALaterEpoch(t *testing.T) {
+	g, l, a, b := trio(t)
+	a.up = false
+	g.waitUntil("it has failed", time.Minute, func() bool { return !l.isLive(a.cfg.ID) })
+	for from, want := range map[raft.NodeID]bool{a.cfg.ID: true, b.cfg.ID: false, l.cfg.ID: false, "stranger": false} {
+		if got := l.admitsMessage(g.now, &raft.Message{From: from, Term: raft.Epoch(1 << 30).FirstTerm()}); got != want {
+			t.Errorf("from %s: admitsMessage() = %t", from, got)
+		}
+	}
+}
+
+// A server that does not understand epochs must not depose the leader of a recovered cluster.
+func TestOldServerCannotDeposeRecoveredLeader(t *testing.T) {
+	g, old := soleLeader(t)
+	vote := func(n *node) bool {
+		return n.admitsMessage(g.now, &raft.Message{From: "stranger", Term: n.raft.Term() + 1})
+	}
+	g.recoverAlone(0, old.cfg.ID, old.log, g.unix())
+	if recovered := g.leader(); !vote(old) || vote(recovered) || !recovered.hasTraced("runs an older release") {
+		t.Errorf("admitted before the recovery: %t, after it: %t", vote(old), vote(recovered))
+	}
+}
+
+func TestLaterReportPrefersServers(t *testing.T) {
+	order := []epochReport{{1, "a", true}, {2, "b", false}, {2, "c", true}, {3, "d", false}}
+	for i, a := range order {
+		for j, b := range order {
+			if got := later(a, b); got != order[max(i, j)] {
+				t.Errorf("later(%v, %v) = %v", a, b, got)
+			}
+		}
+	}
+}

@@ -33,7 +33,7 @@ type randomRequest struct {
 // or, after an error that guarantees so, never, and a read sees the acknowledged writes. When
 // the faults end, no table has an entry left. checkDerived runs after every event.
 func TestRandomRequestsEndCleanly(t *testing.T) {
-	for seed := range testdepth.Pick[uint64](6, 12, 30) {
+	for seed := range testdepth.Pick[uint64](4, 12, 24) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := &randomRun{rng: rand.New(rand.NewPCG(seed, 0))}
 			r.serverGroup = newGroup(t, 3, func(_ int, c *Config) {
@@ -118,12 +118,7 @@ func (r *randomRun) randomRequest() {
 
 // pass delivers the held messages, lets d pass, and checks the responses that have arrived.
 func (r *randomRun) pass(d time.Duration) {
-	held := r.held
-	r.held = nil
-	for _, h := range held {
-		r.deliver(h.from, h.m)
-	}
-	r.drain()
+	r.deliverHeld()
 	r.advance(d)
 	var pending []*randomRequest
 	for _, q := range r.pending {

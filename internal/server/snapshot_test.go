@@ -157,7 +157,6 @@ func TestReplayMatchesTheServer(t *testing.T) {
 	}
 }
 
-// An entry that stops one batch does not keep the rest of it from being applied in order.
 func TestBacklogIsAppliedInBatches(t *testing.T) {
 	g, l := soleLeader(t, func(c *Config) { c.Sizes.ApplyBatch = 2 })
 	var batches, reconciles []bool

@@ -322,3 +322,45 @@ func TestFailedServerPreventsBootstrap(t *testing.T) {
 		t.Error("the server has bootstrapped")
 	}
 }
+
+// A server withdraws its candidacy for a new cluster when it meets one with a better claim.
+func TestBootstrapYieldsToAnotherServer(t *testing.T) {
+	for name, claim := range map[string]func(*Config){
+		"a lower ID": func(c *Config) { c.Expect, c.ID = 2, "id-0" },
+		"-bootstrap": func(c *Config) { c.Bootstrap = true },
+	} {
+		g := newGroup(t, 1, withExpect(2))
+		n := g.nodes[0]
+		n.noServerPort = true
+		if g.startAndJoin(1, withExpect(2), diskLog{}); len(n.boot.peers) != 2 {
+			t.Fatalf("the first server campaigns with %v", n.boot.peers)
+		}
+		g.startAndJoin(2, func(_ int, c *Config) { claim(c); c.HoldBootstrap = true }, diskLog{})
+		if n.boot.peers != nil || n.raft.Role() != raft.Follower {
+			t.Errorf("%s: the first server is a %v with %v", name, n.raft.Role(), n.boot.peers)
+		}
+	}
+}
+
+func TestFailedServerDoesNotCountTowardBootstrap(t *testing.T) {
+	g := newGroup(t, 2, withExpect(3))
+	n := g.nodes[0]
+	g.nodes[1].up = false
+	g.waitUntil("it has failed", time.Minute, func() bool { return !n.isLive("id-2") })
+	if g.startAndJoin(2, withExpect(3), diskLog{}); n.boot.peers != nil {
+		t.Errorf("the first server campaigns with %v", n.boot.peers)
+	}
+}
+
+func TestFirstReleaseGetsNoReports(t *testing.T) {
+	g := newGroup(t, 3, withLevels(state.NewestLevel, state.FirstLevel, state.FirstLevel+1))
+	n := g.nodes[0]
+	for to, want := range map[raft.NodeID]bool{"id-2": false, "id-3": true, "unknown": true} {
+		for _, b := range []PeerBody{n.reportMessage(), {Raft: &raft.Message{Body: raft.Fork{}}}} {
+			n.out.Peers = nil
+			if n.send(to, b); (len(n.out.Peers) > 0) != want {
+				t.Errorf("to %s: sent %+v", to, n.out.Peers)
+			}
+		}
+	}
+}
