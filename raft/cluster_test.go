@@ -19,9 +19,13 @@ type member struct {
 	disk         Stored
 	writes       []*Write // not durable yet
 	slowDisk     bool     // a write becomes durable only when the test calls persist
+	skipsWrites  bool     // a write was reported as durable without being stored
 	applied      []Entry
 	incomingData []byte // snapshot data received so far
 	snapshotData []byte // data of the latest snapshot on disk
+
+	receivedData  map[Index][]byte // data of the completely received snapshots
+	openSnapshots map[Index][]byte // if not nil, snapshots that stay readable after they are replaced
 
 	backup             Stored // an older copy of the disk
 	backupSnapshotData []byte
@@ -30,7 +34,7 @@ type member struct {
 // newMember returns a stopped server with an empty disk.
 func newMember(id NodeID, cfg Config) *member {
 	cfg.ID = id
-	return &member{id: id, cfg: cfg}
+	return &member{id: id, cfg: cfg, receivedData: map[Index][]byte{}}
 }
 
 // start starts the server from its disk, discarding all volatile state.
@@ -59,12 +63,15 @@ func (m *member) drain(now time.Duration) Effects {
 			panic(fmt.Sprintf("%s: chunk offset = %d, want %d", m.id, p.Offset, len(m.incomingData)))
 		}
 		m.incomingData = append(m.incomingData, p.Data...)
+		if p.Last {
+			m.receivedData[p.Meta.Index] = m.incomingData
+		}
 	}
 	if e.Write != nil {
 		m.writes = append(m.writes, e.Write)
 	}
 	if e.Restore != nil {
-		m.applied = decodeState(m.incomingData)
+		m.applied = decodeState(m.receivedData[e.Restore.Index])
 	}
 	for _, c := range e.Committed {
 		if want := m.lastApplied() + 1; c.Index != want {
@@ -95,7 +102,7 @@ func (m *member) persist(now time.Duration) {
 	}
 	if w.Snapshot != nil {
 		m.disk.Snapshot, m.disk.Entries = *w.Snapshot, nil
-		m.snapshotData = m.incomingData
+		m.snapshotData = m.receivedData[w.Snapshot.Index]
 	}
 	if len(w.Entries) > 0 {
 		first := w.Entries[0].Index
@@ -116,23 +123,38 @@ func (m *member) compact(now time.Duration) error {
 	if err != nil {
 		return err
 	}
-	m.snapshotData = encodeState(m.applied)
-	m.disk.Snapshot = meta
-	m.raft.Compact(now, meta)
-	first := m.raft.FirstIndex()
-	m.disk.Entries = slices.DeleteFunc(slices.Clone(m.disk.Entries), func(e Entry) bool { return e.Index < first })
+	m.saveSnapshot(now, meta, encodeState(m.applied))
 	return nil
 }
 
+// saveSnapshot stores a snapshot and drops the log that it covers, unless the server has
+// received a later snapshot in the meantime.
+func (m *member) saveSnapshot(now time.Duration, meta SnapshotMeta, data []byte) {
+	if meta.Index <= m.raft.snapshot.Index {
+		m.raft.Compact(now, meta)
+		return
+	}
+	m.disk.Snapshot, m.snapshotData = meta, data
+	if m.openSnapshots != nil {
+		m.openSnapshots[meta.Index] = data
+	}
+	m.raft.Compact(now, meta)
+	first := m.raft.FirstIndex()
+	m.disk.Entries = slices.DeleteFunc(slices.Clone(m.disk.Entries), func(e Entry) bool { return e.Index < first })
+}
+
 func (m *member) readSnapshot(s SnapshotRead) (data []byte, last bool, err error) {
-	if s.Meta.Index != m.disk.Snapshot.Index {
+	data, open := m.openSnapshots[s.Meta.Index]
+	if s.Meta.Index == m.disk.Snapshot.Index {
+		data = m.snapshotData
+	} else if !open {
 		return nil, false, fmt.Errorf("snapshot %d no longer exists", s.Meta.Index)
 	}
-	if s.Offset > uint64(len(m.snapshotData)) {
+	if s.Offset > uint64(len(data)) {
 		return nil, false, fmt.Errorf("snapshot %d ends before %d", s.Meta.Index, s.Offset)
 	}
-	end := min(int(s.Offset)+s.Max, len(m.snapshotData))
-	return m.snapshotData[s.Offset:end], end == len(m.snapshotData), nil
+	end := min(int(s.Offset)+s.Max, len(data))
+	return data[s.Offset:end], end == len(data), nil
 }
 
 // encodeState and decodeState convert a state machine to a snapshot and back.
@@ -171,7 +193,7 @@ func (m *member) check(t testing.TB) {
 	if m.raft == nil {
 		return
 	}
-	if err := m.raft.Check(); err != nil {
+	if err := m.checkWithDisk(); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -18,7 +18,7 @@ func sampleMessages() []Message {
 	var all []Message
 	for _, b := range []Body{
 		VoteRequest{LastIndex: 1 << 40, LastTerm: 6, Pre: true, Transfer: true},
-		VoteResponse{Pre: true, Granted: true},
+		VoteResponse{Pre: true},
 		AppendRequest{PrevIndex: 4, PrevTerm: 2, Commit: 3, Entries: []Entry{
 			{Index: 5, Term: 2, Data: []byte("x")}, {Index: 6, Term: 5, Kind: EntryNoop, Data: []byte{}}, {Index: 7, Term: 5, Kind: EntryConfig, Data: config}}},
 		AppendRequest{},
@@ -33,6 +33,12 @@ func sampleMessages() []Message {
 		ReadResponse{Seq: 1, Index: 2, OK: true},
 		StaleTerm{},
 		Fork{Position{4, 2}},
+		VoteRequest{LastIndex: 1<<63 - 1, Transfer: true},
+		VoteResponse{Granted: true},
+		ReadRequest{},
+		ReadResponse{Seq: 1},
+		SnapshotPart{Meta: SnapshotMeta{Index: 1, Term: 7, Config: c}, Data: []byte("data")},
+		AppendRequest{PrevTerm: 7, Entries: []Entry{{Index: 1, Term: 7, Data: []byte{}}, {Index: 2, Term: 7, Data: []byte{}}}},
 	} {
 		all = append(all, Message{From: "n1", To: "n2", Cluster: 1 << 63, Term: 7, Body: b})
 	}
@@ -70,11 +76,23 @@ func TestDecodeMessageRejectsInvalidMessages(t *testing.T) {
 	entry := func(e Entry) Message {
 		return Message{From: "n1", To: "n2", Term: 7, Body: AppendRequest{Entries: []Entry{e}}}
 	}
+	encode := func(b Body) []byte { return AppendMessage(nil, Message{From: "n1", To: "n2", Term: 7, Body: b}) }
+	config, read := configOf("n1"), encode(ReadRequest{})
 	badVersion := AppendMessage(nil, sampleMessages()[0])
 	badVersion[0] = 9
 	badKind := AppendMessage(nil, sampleMessages()[0])
 	badKind[1] = 99
 	for name, b := range map[string][]byte{
+		"read mode 2":                  encode(ReadRequest{Mode: 2}),
+		"read mode 256":                wire.AppendUvarint(read[:len(read)-1], 256),
+		"snapshot of a future term":    encode(SnapshotPart{Meta: SnapshotMeta{Index: 1, Term: 8, Config: config}}),
+		"snapshot at index 0":          encode(SnapshotPart{Meta: SnapshotMeta{Term: 1, Config: config}}),
+		"snapshot of term 0":           encode(SnapshotPart{Meta: SnapshotMeta{Index: 1, Config: config}}),
+		"snapshot without voters":      encode(SnapshotPart{Meta: SnapshotMeta{Index: 1, Term: 1}}),
+		"oversized chunk":              encode(SnapshotPart{Meta: SnapshotMeta{1, 1, config}, Data: make([]byte, MaxSnapshotPart+1)}),
+		"future second entry":          encode(AppendRequest{Entries: makeEntries(1, 4, 8)}),
+		"decreasing terms":             encode(AppendRequest{Entries: makeEntries(1, 4, 3)}),
+		"negative time":                encode(HeartbeatAck{SentAt: -1}),
 		"version":                      badVersion,
 		"kind":                         badKind,
 		"entry of a future term":       AppendMessage(nil, entry(Entry{Index: 1, Term: 8})),
@@ -87,6 +105,19 @@ func TestDecodeMessageRejectsInvalidMessages(t *testing.T) {
 	} {
 		if m, err := DecodeMessage(b); err == nil {
 			t.Errorf("%s: DecodeMessage() = %v, want error", name, m)
+		}
+	}
+}
+
+func TestLargestMessagesRoundTrip(t *testing.T) {
+	meta := SnapshotMeta{Index: 1, Term: 1, Config: configOf("n1")}
+	for _, body := range []Body{
+		AppendRequest{Entries: []Entry{{Index: 1, Term: 1, Data: make([]byte, MaxEntryBytes)}}},
+		SnapshotPart{Meta: meta, Data: make([]byte, MaxSnapshotPart)},
+	} {
+		b := AppendMessage(nil, Message{From: "n1", To: "n2", Term: 1, Body: body})
+		if _, err := DecodeMessage(b); err != nil || len(b) > MaxMessageBytes {
+			t.Errorf("%T of %d bytes: %v", body, len(b), err)
 		}
 	}
 }

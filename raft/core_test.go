@@ -1,9 +1,12 @@
 package raft
 
 import (
+	"errors"
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
 )
 
 // testServer is a single server under test. The test acts as the rest of the cluster.
@@ -64,7 +67,7 @@ func (s *testServer) flush() []Message {
 			s.Persisted(s.now, e.Write.ID)
 		}
 	}
-	if err := s.Check(); err != nil {
+	if err := checkDerived(s.Raft); err != nil {
 		s.t.Fatal(err)
 	}
 	return sent
@@ -109,4 +112,103 @@ func makeEntries(from Index, terms ...Term) []Entry {
 		out = append(out, Entry{Index: from + Index(i), Term: term, Data: []byte("y")})
 	}
 	return out
+}
+
+const ms = time.Millisecond
+
+func expect[T any](t *testing.T, what string, got, want T) {
+	t.Helper()
+	sameError := cmp.Comparer(func(a, b error) bool { return errors.Is(a, b) || errors.Is(b, a) })
+	if diff := cmp.Diff(want, got, sameError); diff != "" {
+		t.Errorf("%s (-want +got):\n%s", what, diff)
+	}
+}
+
+func expectError(t *testing.T, what string, got, want error) {
+	t.Helper()
+	if !errors.Is(got, want) {
+		t.Errorf("%s: error = %v, want %v", what, got, want)
+	}
+}
+
+// bodiesTo returns the bodies of type T among the messages for one server.
+func bodiesTo[T Body](to NodeID, messages []Message) (bodies []T) {
+	for _, m := range messages {
+		if b, ok := m.Body.(T); ok && m.To == to {
+			bodies = append(bodies, b)
+		}
+	}
+	return bodies
+}
+
+// withMembers is an option for newTestServer that replaces the first configuration.
+func withMembers(c Configuration) func(*Config, *Stored) {
+	return func(_ *Config, st *Stored) { st.Entries[0].Data = AppendConfiguration(nil, c) }
+}
+
+func configEntry(index Index, term Term, c Configuration) Entry {
+	return Entry{Index: index, Term: term, Kind: EntryConfig, Data: AppendConfiguration(nil, c)}
+}
+
+// receive passes a message of the current term to the server and leaves the effects.
+func (s *testServer) receive(from NodeID, b Body) {
+	s.Receive(s.now, Message{From: from, To: "n1", Cluster: 1, Term: s.Term(), Body: b})
+}
+
+// accept makes the given servers acknowledge the entire log.
+func (s *testServer) accept(ids ...NodeID) (sent []Message) {
+	s.t.Helper()
+	for _, id := range ids {
+		sent = append(sent, s.deliver(id, s.Term(), AppendAccept{Match: s.LastIndex()})...)
+	}
+	return sent
+}
+
+// tickAt moves the clock to now and runs the timers.
+func (s *testServer) tickAt(now time.Duration) []Message {
+	s.t.Helper()
+	s.now = now
+	s.Tick(now)
+	return s.flush()
+}
+
+// heartbeat runs the next heartbeat round, which the given servers acknowledge, and
+// leaves the effects.
+func (s *testServer) heartbeat(ids ...NodeID) {
+	s.now = max(s.now, s.Deadline())
+	s.Tick(s.now)
+	for _, id := range ids {
+		s.receive(id, HeartbeatAck{Round: s.lead.round, SentAt: s.now})
+	}
+}
+
+// propose proposes one batch of commands whose entries have the given sizes.
+func (s *testServer) propose(sizes ...int) error {
+	var cmds [][]byte
+	for _, size := range sizes {
+		cmds = append(cmds, make([]byte, size-Entry{}.size()))
+	}
+	_, _, err := s.Propose(s.now, cmds)
+	return err
+}
+
+func (s *testServer) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *testServer) change(c Configuration) error {
+	_, _, err := s.ChangeMembers(s.now, c)
+	return err
+}
+
+func (s *testServer) compactAt(index Index) SnapshotMeta {
+	s.t.Helper()
+	meta, err := s.SnapshotMeta(index)
+	s.must(err)
+	s.Compact(s.now, meta)
+	s.must(checkDerived(s.Raft))
+	return meta
 }

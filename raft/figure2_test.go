@@ -157,9 +157,10 @@ func TestNewerTermConvertsServerToFollower(t *testing.T) {
 				if b.Pre {
 					want, wantRole = c.Term(), role
 				}
-			// The sample VoteResponse responds to a pre-vote.
 			case VoteResponse:
-				want, wantRole = c.Term(), role
+				if b.Pre {
+					want, wantRole = c.Term(), role
+				}
 			case AppendRequest:
 				m.Body = AppendRequest{}
 			case TimeoutNow:

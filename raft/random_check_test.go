@@ -6,15 +6,9 @@ import (
 	"time"
 )
 
-// checkAll checks the per-server and cluster-wide invariants.
+// checkAll checks the cluster-wide invariants. Those of one server are checked in drain.
 func (w *world) checkAll() {
 	for _, m := range w.members {
-		if m.raft == nil {
-			continue
-		}
-		if err := m.raft.Check(); err != nil {
-			w.fatal("%v", err)
-		}
 		if m.isLeader() {
 			w.checkLeader(m)
 		}
@@ -76,30 +70,32 @@ func (w *world) checkLogMatching() {
 func (w *world) heal() {
 	clear(w.partitioned)
 	w.now += time.Second // long enough for every pause to end
-	for i := range 20000 {
+	for i := range 4000 {
 		w.step++
-		w.now += time.Millisecond
+		w.now += 5 * time.Millisecond
 		for _, m := range w.members {
 			if m.raft == nil {
 				w.start(m)
 			}
-			m.raft.Tick(w.clock(m))
+			w.tick(m)
 			for len(m.writes) > 0 {
 				m.persist(w.clock(m))
 			}
-			w.drain(m)
+			if m.raft.HasEffects() {
+				w.drain(m)
+			}
 		}
 		for n := len(w.network); n > 0; n-- {
 			msg := w.network[0]
 			w.network = w.network[1:]
 			to := w.member(msg.To)
-			to.raft.Receive(w.clock(to), msg)
+			w.receive(to, msg)
 			w.drain(to)
 		}
-		if i%100 == 0 {
+		if i%20 == 0 {
 			before := len(w.committed)
 			w.propose()
-			if i > 1000 && before > 0 && w.converged() {
+			if i > 200 && before > 0 && w.converged() {
 				return
 			}
 		}

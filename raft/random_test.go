@@ -41,9 +41,9 @@ type world struct {
 	partitioned map[NodeID]bool // the servers on one side of a partition
 	wiped       bool            // a server lost its disk
 
-	leaders        map[Term]NodeID  // the leader of each term
-	committed      []Entry          // entries in log order, as first delivered by any server
-	reads          map[ReadID]Index // commit index when each pending read started
+	leaders        map[Term]NodeID // the leader of each term
+	committed      []Entry         // entries in log order, as first delivered by any server
+	reads          map[ReadID]startedRead
 	nextRead       ReadID
 	proposed       int
 	trace          []string
@@ -56,8 +56,11 @@ type worldMember struct {
 	clockOffset     time.Duration
 	clockRate       float64       // clock speed relative to real time
 	pausedUntil     time.Duration // real time until which the server is paused
-	leaderTerm      Term          // last term in which it was leader
-	leaderLastIndex Index         // its last index when last seen as leader
+	stalledUntil    time.Duration // real time until which its disk completes no write
+	saving          *SnapshotMeta // snapshot that is being saved, or nil
+	savingData      []byte
+	leaderTerm      Term  // last term in which it was leader
+	leaderLastIndex Index // its last index when last seen as leader
 }
 
 func (m *worldMember) isLeader() bool { return m.raft != nil && m.raft.Role() == Leader }
@@ -69,21 +72,23 @@ func (w *world) clock(m *worldMember) time.Duration {
 
 func newWorld(t *testing.T, seed uint64, n int) *world {
 	w := &world{t: t, rnd: rand.New(rand.NewPCG(seed, 7)), now: time.Second,
-		partitioned: map[NodeID]bool{}, leaders: map[Term]NodeID{}, reads: map[ReadID]Index{}}
+		partitioned: map[NodeID]bool{}, leaders: map[Term]NodeID{}, reads: map[ReadID]startedRead{}}
 	for i := range n {
 		w.ids = append(w.ids, NodeID(fmt.Sprintf("n%d", i+1)))
 	}
 	for _, id := range w.ids {
 		m := &worldMember{clockOffset: time.Duration(w.rnd.Int64N(int64(time.Hour))), clockRate: 0.96 + 0.08*w.rnd.Float64()}
 		m.member = newMember(id, Config{
-			ElectionTimeoutMin: 100 * time.Millisecond,
-			HeartbeatInterval:  20 * time.Millisecond,
-			MaxInflight:        4,
-			MaxAppendBytes:     100,
-			SnapshotPartBytes:  64,
-			KeepEntries:        5,
-			CatchUpBytes:       []int{-1, 300}[seed%2],
-			DisablePreVote:     seed%3 == 2,
+			ElectionTimeoutMin:  100 * time.Millisecond,
+			HeartbeatInterval:   20 * time.Millisecond,
+			MaxInflight:         4,
+			MaxInflightBytes:    []int{120, 1000}[seed/2%2],
+			MaxUncommittedBytes: []int{600, 1 << 20}[seed/4%2],
+			MaxAppendBytes:      100,
+			SnapshotPartBytes:   64,
+			KeepEntries:         5,
+			CatchUpBytes:        []int{-1, 300}[seed%2],
+			DisablePreVote:      seed%3 == 2,
 			Trace: func(e TraceEvent) {
 				w.log("%s in term %d %s", e.Node, e.Term, e.What)
 			},
@@ -115,6 +120,7 @@ func (w *world) fatal(format string, args ...any) {
 
 func (w *world) start(m *worldMember) {
 	w.log("%s starts", m.id)
+	m.saving = nil
 	if err := m.start(w.clock(m), w.rnd.Uint64()); err != nil {
 		w.fatal("%v", err)
 	}
@@ -134,18 +140,22 @@ func (w *world) randomStep() {
 		w.deliver()
 	case p < 750:
 		w.ifRunning(m, func() {
-			if len(m.writes) > 0 {
+			if len(m.writes) > 0 && w.now >= m.stalledUntil {
 				m.persist(w.clock(m))
 			}
 		})
 	case p < 850:
 		for _, m := range w.members {
-			w.ifRunning(m, func() { m.raft.Tick(w.clock(m)) })
+			w.ifRunning(m, func() { w.tick(m) })
 		}
 	case p < 900:
 		w.propose()
 	case p < 940:
-		w.ifRunning(m, func() { w.read(m) })
+		w.ifRunning(m, func() {
+			for range 1 + w.rnd.IntN(3) {
+				w.read(m)
+			}
+		})
 	case p < 950:
 		w.ifRunning(m, func() { w.compact(m) })
 	case p < 953:
@@ -166,6 +176,14 @@ func (w *world) randomStep() {
 		w.wipe(m)
 	case p < 983:
 		m.pausedUntil = w.now + time.Duration(w.rnd.Int64N(int64(200*time.Millisecond)))
+	case p < 986:
+		m.stalledUntil = w.now + time.Duration(w.rnd.Int64N(int64(400*time.Millisecond)))
+	case p < 987:
+		w.ifRunning(m, func() { m.raft.StepDown(w.clock(m)) })
+	case p < 988:
+		w.ifRunning(m, func() { m.raft.DropLease(w.clock(m)) })
+	default:
+		w.ifRunning(m, func() { w.compact(m) })
 	}
 }
 
@@ -179,13 +197,29 @@ func (w *world) ifRunning(m *worldMember, f func()) {
 		return
 	}
 	f()
-	w.drain(m)
+	w.maybeDrain(m)
 }
 
+// maybeDrain usually drains m. Otherwise the effects of several events form one batch.
+func (w *world) maybeDrain(m *worldMember) {
+	if w.rnd.IntN(4) > 0 {
+		w.drain(m)
+	} else if err := m.checkWithDisk(); err != nil {
+		w.fatal("%v", err)
+	}
+}
+
+// drain applies all of m's effects, and checks them and the server.
 func (w *world) drain(m *worldMember) {
 	for m.raft.HasEffects() {
 		e := m.drain(w.clock(m))
 		w.network = append(w.network, e.Messages...)
+		for _, msg := range e.Messages {
+			w.checkSent(m, msg)
+		}
+		if e.Restore != nil {
+			w.checkSnapshotMeta(m, *e.Restore)
+		}
 		for _, c := range e.Committed {
 			w.checkApplied(m, c)
 		}
@@ -193,6 +227,10 @@ func (w *world) drain(m *worldMember) {
 			w.checkRead(m, r)
 		}
 	}
+	if err := m.checkWithDisk(); err != nil {
+		w.fatal("%v", err)
+	}
+	w.checkPendingReads(m)
 }
 
 // checkApplied checks state machine safety: "if a server has applied a log
@@ -209,15 +247,15 @@ func (w *world) checkApplied(m *worldMember, e Entry) {
 
 // checkRead checks that a read sees every entry that was committed when it started.
 func (w *world) checkRead(m *worldMember, r ReadResult) {
-	committedAtStart, ok := w.reads[r.ID]
+	read, ok := w.reads[r.ID]
 	if !ok {
 		w.fatal("%s completed read %d, which is not pending", m.id, r.ID)
 	}
 	delete(w.reads, r.ID)
 	if r.Err == nil {
 		w.completedReads++
-		if r.Index < committedAtStart {
-			w.fatal("%s completed read %d at index %d, but %d was committed when it started", m.id, r.ID, r.Index, committedAtStart)
+		if r.Index < read.committed {
+			w.fatal("%s completed read %d at index %d, but %d was committed when it started", m.id, r.ID, r.Index, read.committed)
 		}
 	}
 }
@@ -239,8 +277,8 @@ func (w *world) deliver() {
 	if err != nil {
 		w.fatal("%v", err)
 	}
-	to.raft.Receive(w.clock(to), m)
-	w.drain(to)
+	w.receive(to, m)
+	w.maybeDrain(to)
 }
 
 func (w *world) member(id NodeID) *worldMember {
@@ -264,15 +302,24 @@ func (w *world) propose() {
 
 func (w *world) read(m *worldMember) {
 	w.nextRead++
-	w.reads[w.nextRead] = Index(len(w.committed))
-	if err := m.raft.Read(w.clock(m), w.nextRead, ReadMode(w.rnd.IntN(2))); err != nil {
+	mode := ReadMode(w.rnd.IntN(2))
+	w.reads[w.nextRead] = startedRead{server: m.raft, mode: mode, at: w.now, committed: Index(len(w.committed))}
+	if err := m.raft.Read(w.clock(m), w.nextRead, mode); err != nil {
 		delete(w.reads, w.nextRead)
 	}
 }
 
+// compact starts to save a snapshot, or finishes the one that the previous call started.
 func (w *world) compact(m *worldMember) {
-	if len(m.writes) == 0 {
-		_ = m.compact(w.clock(m)) // fails if there is nothing new to snapshot
+	if m.saving != nil {
+		m.saveSnapshot(w.clock(m), *m.saving, m.savingData)
+		m.saving = nil
+		return
+	}
+	// SnapshotMeta fails if there is nothing new to snapshot.
+	if meta, err := m.raft.SnapshotMeta(min(m.lastApplied(), m.raft.Stable())); err == nil {
+		w.checkSnapshotMeta(m, meta)
+		m.saving, m.savingData = &meta, encodeState(m.applied[:meta.Index])
 	}
 }
 

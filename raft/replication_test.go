@@ -16,6 +16,7 @@ func TestAppendMayOverlapSnapshot(t *testing.T) {
 	}{
 		{1, []Term{1, 2, 2, 2}, AppendAccept{Match: 5}}, // 2..5: 2 and 3 are in the snapshot
 		{1, []Term{1, 2}, AppendAccept{Match: 3}},       // nothing is new
+		{1, []Term{1}, AppendAccept{Match: 3}},
 		{1, nil, AppendAccept{Match: 3}},
 		{3, []Term{2}, AppendAccept{Match: 4}},
 	} {
@@ -225,4 +226,42 @@ func TestStaleWriteDoesNotAdvanceStableIndex(t *testing.T) {
 	if got := r.Status().Log.Stable; got != 3 {
 		t.Errorf("Stable = %d after both writes, want 3", got)
 	}
+}
+
+// A server that started from an old disk may have other entries than it acknowledged.
+func TestHeartbeatCommitsOnlyLogThatEndsInLeadersTerm(t *testing.T) {
+	c := newTestServer(t, nil, 1, 1, 1)
+	expectMessages(t, c.deliver("n2", 2, Heartbeat{Commit: 3}), AppendReject{PrevIndex: 3, HintTerm: 1, HintIndex: 1}, HeartbeatAck{})
+	expect(t, "commit index", c.Committed(), 0)
+}
+
+func TestAcceptedProbeWithoutEntriesEndsProbing(t *testing.T) {
+	c := newTestServer(t, nil, 1).makeLeader()
+	c.deliver("n2", 2, AppendReject{PrevIndex: 1, HintIndex: 1})
+	c.accept("n2")
+	expect(t, "state", c.Peers()[0].State, "replicate")
+}
+
+// The heartbeat that reports a lost log names an index that is both committed and
+// acknowledged.
+func TestLeaderReportsLostLog(t *testing.T) {
+	for _, other := range []Index{2, 4} {
+		c := newTestServer(t, nil, 1).makeLeader()
+		c.must(c.propose(20, 20))
+		c.Effects() // the leader's own write does not complete
+		c.deliver("n2", 2, AppendAccept{Match: 3})
+		if other == 4 {
+			c.Persisted(c.now, c.disk.issued)
+			c.accept("n3")
+		}
+		c.deliver("n2", 2, AppendReject{PrevIndex: 3, HintIndex: 1})
+		sent := c.deliver("n2", 2, AppendReject{PrevIndex: 3, HintIndex: 1})
+		expect(t, "heartbeat", bodiesTo[Heartbeat]("n2", sent), []Heartbeat{{SentAt: c.now, Commit: min(3, other)}})
+	}
+}
+
+func TestRejectionHintSkipsCommittedEntries(t *testing.T) {
+	c := newTestServer(t, nil, 1, 1, 1, 1)
+	c.deliver("n2", 1, Heartbeat{Commit: 2})
+	expectMessages(t, c.deliver("n3", 2, AppendRequest{PrevIndex: 4, PrevTerm: 2}), AppendReject{PrevIndex: 4, HintTerm: 1, HintIndex: 3})
 }

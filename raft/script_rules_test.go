@@ -104,6 +104,7 @@ func parseChunk(text string, config Configuration) SnapshotPart {
 // are durable. Unlike persist, it may skip writes or repeat one, and it stores nothing.
 func (c *scriptCluster) reportDurable(cmd script.Command) {
 	m := c.member(cmd)
+	m.skipsWrites = true
 	m.raft.Persisted(c.clock(m), WriteID(cmd.Int("write", 0)))
 }
 
