@@ -22,7 +22,7 @@ type member struct {
 
 	probing         bool
 	probeSentAt     optionalTime
-	silentSince     optionalTime // send time of the oldest probe not followed by any response
+	silentSince     optionalTime // since when a probe has been pending, without a response of any kind
 	leaderlessSince optionalTime // when the server was first seen without a leader
 
 	// The last successful probe.
@@ -161,7 +161,12 @@ func (m *member) forgetOldSilence(now time.Duration) {
 
 // probe adds m to e.Probe, unless m was probed within the interval.
 func (m *member) probe(now, interval time.Duration, e *Effects) {
-	if m.probing || m.probeSentAt.set && now-m.probeSentAt.at < interval {
+	if m.probing {
+		// A response to some other request may have ended the silence since the probe left.
+		m.silentSince.setIfUnset(now)
+		return
+	}
+	if m.probeSentAt.set && now-m.probeSentAt.at < interval {
 		return
 	}
 	m.probing, m.probeSentAt = true, optionalTime{now, true}

@@ -170,3 +170,26 @@ func TestUpdateKeepsOrderAndAvoidsFailedServers(t *testing.T) {
 		t.Errorf("order %s after only the failed server responded, want 134", poolOrder(&p))
 	}
 }
+
+// A response that was sent just before a server fell silent can arrive after a probe has left.
+// It must not hide the silence for as long as that probe stays unanswered.
+func TestLateResponseDoesNotHideSilence(t *testing.T) {
+	pool := new(Pool)
+	pool.Update([]Server{{Addr: addr(1)}, {Addr: addr(2)}})
+	early, stuck := pool.NewRequest(0, Options{Read: true}), pool.NewRequest(0, Options{Read: true})
+	early.Step(0, Tick)
+	now := stuck.Step(0, Tick).Wake
+	e := stuck.Step(now, Tick)
+	if len(e.Probe) != 1 {
+		t.Fatalf("after %v, the request probes %v; want its own server", now, e.Probe)
+	}
+	early.Step(now+ms, Responded)
+	for !e.Abandon {
+		if now = e.Wake; now > time.Second {
+			t.Fatalf("the request still waits for the silent server after %v", now)
+		}
+		if e = stuck.Step(now, Tick); len(e.Probe) > 0 {
+			pool.RecordProbe(now, addr(2), ProbeResult{OK: true, Leader: addr(2), LeaderAge: time.Hour})
+		}
+	}
+}
