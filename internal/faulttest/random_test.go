@@ -13,11 +13,13 @@ import (
 	"runtime/pprof"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"praetor/internal/dev/testdepth"
+	"praetor/internal/lib/slowlock"
 )
 
 var (
@@ -124,12 +126,8 @@ func simulate(t *testing.T, seed uint64, l layout, scenario func(*operator)) *ru
 	if *logsFlag {
 		r.logs = os.Stdout
 	}
-	// Virtual time does not advance while a goroutine spins or waits for a sync.Mutex.
-	watchdog := time.AfterFunc(3*time.Minute+time.Duration(l.ExtraClients)*2*time.Second, func() {
-		debug.SetTraceback("all")
-		panic(fmt.Sprintf("seed %d hangs; look for a goroutine blocked on a sync.Mutex", seed))
-	})
-	defer watchdog.Stop()
+	var virtualSeconds atomic.Int64
+	defer watchForHang(seed, &virtualSeconds)()
 	// The label adds the seed to the traceback if an agent panics.
 	pprof.Do(t.Context(), pprof.Labels("seed", fmt.Sprint(seed)), func(context.Context) {
 		synctest.Test(t, func(*testing.T) {
@@ -139,6 +137,11 @@ func simulate(t *testing.T, seed uint64, l layout, scenario func(*operator)) *ru
 			c := newCluster(r)
 			o := &operator{user: c.newUser(0).withoutThinkTime().withLocalAgents()}
 			defer o.tearDown()
+			go func() {
+				for slowlock.Sleep(r.ctx, time.Second) {
+					virtualSeconds.Add(1)
+				}
+			}()
 			for _, dc := range c.dcs {
 				go c.compareReplicas(dc)
 			}
@@ -152,6 +155,21 @@ func simulate(t *testing.T, seed uint64, l layout, scenario func(*operator)) *ru
 		})
 	})
 	return r
+}
+
+// watchForHang panics if virtual time stands still for two minutes of real time, until stop
+// is called. Virtual time does not advance while a goroutine spins or waits for a sync.Mutex.
+func watchForHang(seed uint64, virtualSeconds *atomic.Int64) (stop func()) {
+	ctx, stop := context.WithCancel(context.Background())
+	go func() {
+		for last := int64(0); slowlock.Sleep(ctx, 2*time.Minute); last = virtualSeconds.Load() {
+			if virtualSeconds.Load() == last {
+				debug.SetTraceback("all")
+				panic(fmt.Sprintf("seed %d hangs; look for a goroutine blocked on a sync.Mutex", seed))
+			}
+		}
+	}()
+	return stop
 }
 
 // tearDown stops all agents and users. If an agent leaks a goroutine, synctest panics

@@ -179,7 +179,9 @@ func (t *trial) judge() {
 		}
 	}
 	atMost(stableLeader, "elections", c.elections, t.elections)
-	atMost(available, "milliseconds of the slowest read", int(seen.slowestRead.Milliseconds()), int(t.readTimeout.Milliseconds()))
+	if r := seen.slowestResponse; seen.slowestRead > t.readTimeout {
+		t.asserting(available).failf("%v, sent at %v; want a response within %v", r, r.span().from, t.readTimeout)
+	}
 
 	// None of the limits on dials depends on the number of queries. An agent needs one
 	// connection for each of its two protocols. It usually opens them to one server, but

@@ -35,10 +35,11 @@ type site struct {
 
 // symptoms are what a site's users have noticed.
 type symptoms struct {
-	badQueries   []string    // blocking queries that failed, ended at the wrong time or went back
-	failedReads  []*response // including DNS queries
-	failedWrites []*response
-	slowestRead  time.Duration
+	badQueries      []string    // blocking queries that failed, ended at the wrong time or went back
+	failedReads     []*response // including DNS queries
+	failedWrites    []*response
+	slowestRead     time.Duration
+	slowestResponse *response
 }
 
 // A watcher repeats one blocking query.
@@ -205,8 +206,8 @@ func (s *site) launchRequest(u *user, delay time.Duration) {
 					s.failedWrites = append(s.failedWrites, r)
 				case r.status != 200:
 					s.failedReads = append(s.failedReads, r)
-				case kind != 0:
-					s.slowestRead = max(s.slowestRead, r.received.Sub(r.sent))
+				case kind != 0 && r.received.Sub(r.sent) > s.slowestRead:
+					s.slowestRead, s.slowestResponse = r.received.Sub(r.sent), r
 				}
 			})
 		})
