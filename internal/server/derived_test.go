@@ -26,7 +26,10 @@ func (g *serverGroup) checkDerived(n *node, e *Effects) {
 	if st := n.Status(); err == nil && (st != n.checkedStatus || len(e.Events) > 0 || len(e.Writes) > 0) {
 		old := n.checkedStatus
 		n.checkedStatus = st
-		err = cmp.Or(n.checkStatus(g.now, old), n.checkAddresses(), n.checkLeaderTimers())
+		err = cmp.Or(n.checkStatus(g.now, old), n.checkLeaderTimers())
+	}
+	if err == nil && len(e.Events) > 0 {
+		err = n.checkMembers()
 	}
 	if err == nil && n.View() != n.machine.View && len(e.Writes) > 0 {
 		err = errors.New("readers do not see the newest View")
@@ -182,7 +185,15 @@ func (s *Server) checkStatus(now time.Duration, old *Status) error {
 	if a := s.addrOf(r.Leader()); r.Leader() != "" && a.IsValid() {
 		want.Address = a.String()
 	}
-	members := s.Pool.Members()
+	if got.Members = nil; !reflect.DeepEqual(&got, &want) {
+		return fmt.Errorf("Status() = %+v, want %+v", got, want)
+	}
+	return nil
+}
+
+// checkMembers compares the members in the Status and the cached addresses with gossip.
+func (s *Server) checkMembers() error {
+	got, members := s.Status(), s.Pool.Members()
 	if len(members) != len(got.Members) {
 		return fmt.Errorf("Status lists %d members, want %d", len(got.Members), len(members))
 	}
@@ -193,14 +204,6 @@ func (s *Server) checkStatus(now time.Duration, old *Status) error {
 			return fmt.Errorf("Status lists the member %+v, want %+v", p, m)
 		}
 	}
-	if got.Members = nil; !reflect.DeepEqual(got, want) {
-		return fmt.Errorf("Status() = %+v, want %+v", got, want)
-	}
-	return nil
-}
-
-// checkAddresses checks the cached addresses of the live servers.
-func (s *Server) checkAddresses() error {
 	for id, addr := range s.tasks.addrs {
 		m, _ := s.memberOf(id)
 		if a := agenttags.ParseAgent(m); a.Server && m.State.Live() && a.Addr != addr {

@@ -229,3 +229,35 @@ func TestRestartedServersWaitForDiscovery(t *testing.T) {
 		g.leader()
 	}
 }
+
+// The leader's own commands are proposed once, however long they take to commit.
+func TestLeaderDoesNotRepeatUncommittedCommands(t *testing.T) {
+	g, l, _, _ := trio(t)
+	g.waitForHistory()
+	g.holdMessages = true
+	last := l.raft.LastIndex()
+	l.cfg.History.Limits.Health.Age += time.Hour
+	if g.advance(2 * healthCheckInterval); l.raft.LastIndex() != last+1 {
+		t.Errorf("new limits took %d entries, want 1", l.raft.LastIndex()-last)
+	}
+	g.holdMessages = false
+	if g.deliverHeld(); l.View().History.Limits() != l.cfg.History.Limits || l.raft.LastIndex() != last+1 {
+		t.Errorf("after %d entries the limits are %+v", l.raft.LastIndex()-last, l.View().History.Limits())
+	}
+}
+
+// A command leaves room for the envelope that names its author.
+func TestCommandSizeLimitIsExact(t *testing.T) {
+	g := newGroup(t, 1, nil)
+	cmd := make([]byte, state.MaxCommandSize+1)
+	for accessor, limit := range map[string]int{"": state.MaxCommandSize, "alice": state.MaxCommandSize - state.MaxStampSize} {
+		for _, size := range []int{limit, limit + 1} {
+			g.nextID++
+			g.nodes[0].SubmitAs(g.now, g.nextID, cmd[:size], accessor)
+			g.drain()
+			if rejected := len(g.responses[g.nextID]) > 0; rejected != (size > limit) {
+				t.Errorf("%d bytes by %q: %+v", size, accessor, g.responses[g.nextID])
+			}
+		}
+	}
+}

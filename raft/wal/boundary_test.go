@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -194,5 +195,24 @@ func TestChangedSnapshotIsReported(t *testing.T) {
 				t.Errorf("snapshot %d, change %d: Open returned %v and left %d files open", index, i, err, d.open)
 			}
 		}
+	}
+}
+
+// A segment's name repeats its contents, and files with other names are left alone.
+func TestFileNamesMustMatchExactly(t *testing.T) {
+	r, _ := newFlakyRig(t)
+	r.must(r.append(raft.Write{Entries: entries(1, 1, 1)}))
+	name := segmentNames(r.files())[0]
+	segment := r.files()[name]
+	for _, renamed := range []string{strings.Replace(name, "1-", "2-", 1), strings.Replace(name, "1.", "2.", 1)} {
+		if _, _, err := reopen(t, map[string][]byte{renamed: segment}); !errors.As(err, new(*wal.CorruptError)) {
+			t.Errorf("Open of %s returned %v, want corruption", renamed, err)
+		}
+	}
+	files := map[string][]byte{name: segment, "log-2-2.wal": nil, "snap-1-1.snap": nil, "notes.tmp": nil, name + ".bak": nil}
+	r.disk = diskOf(t, files)
+	r.open()
+	if got, want := slices.Sorted(maps.Keys(r.files())), slices.Sorted(maps.Keys(files)); !slices.Equal(got, want) {
+		t.Errorf("the files are %v, want %v", got, want)
 	}
 }

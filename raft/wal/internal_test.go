@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"math"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"reflect"
 	"testing"
 
@@ -225,4 +227,20 @@ func fixSnapshotChecksums(b []byte) {
 	seed := updateChecksum(0, b[:snapshotHeaderSize+n])
 	binary.BigEndian.PutUint32(b[snapshotHeaderSize+n:], uint32(seed))
 	binary.BigEndian.PutUint32(trailer[8:], uint32(updateChecksum(seed, trailer[:8])))
+}
+
+// writeZeros preallocates on file systems without fallocate.
+func TestWriteZerosExtendsExactly(t *testing.T) {
+	for _, n := range []int{0, 1, len(zeros), 2*len(zeros) + 1} {
+		f, err := os.Create(filepath.Join(t.TempDir(), "f"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.WriteString("abc")
+		err = writeZeros(f, 3, int64(n))
+		f.Close()
+		if b, _ := os.ReadFile(f.Name()); err != nil || string(b) != "abc"+string(make([]byte, n)) {
+			t.Errorf("%d zeros: the file has %d bytes, %v", n, len(b), err)
+		}
+	}
 }
