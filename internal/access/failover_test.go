@@ -106,6 +106,14 @@ func TestOverloadNeverInvokesDownPolicy(t *testing.T) {
 				t.Errorf("%s: of %d callers, %d were identified and %d got ErrBusy; want ErrBusy for all the others",
 					name, c.tokens, identified, busy)
 			}
+			for i := range c.pending {
+				delete(g.remote.inFlight, acl.DigestOf(fmt.Sprint(i)))
+			}
+			checkNoLookups(t, g)
+			c.server.delay, c.server.err = 0, nil
+			if identified, _ := resolveAtOnce(t.Context(), g, c.tokens, 1); identified != c.tokens {
+				t.Errorf("%s: %d of %d callers were identified after the overload", name, identified, c.tokens)
+			}
 		})
 	}
 }

@@ -53,7 +53,7 @@ func withClientGuard(t *testing.T, down acl.DownPolicy, allow bool, f func(s *fa
 			}
 			return "nothing"
 		})
-		<-time.After(lookupTimeout)
+		checkNoLookups(t, g)
 	})
 }
 
