@@ -275,3 +275,72 @@ func TestNothingStartsAfterClose(t *testing.T) {
 		}
 	})
 }
+
+// A script gives back its slot however it ends, and one that only waited takes none with it.
+func TestInterruptedScriptsReleaseTheirSlots(t *testing.T) {
+	for name, interrupt := range map[string]func(*Runner, string){
+		"stopped":   (*Runner).Stop,
+		"replaced":  func(r *Runner, id string) { r.Start(periodicCheck(id, time.Hour)) },
+		"timed out": func(*Runner, string) {},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r, _ := newTestRunner(time.Hour)
+			defer r.Close()
+			for i := range maxScripts + 5 {
+				def := periodicCheck(fmt.Sprint(i), time.Hour)
+				def.Probe.Kind = localcatalog.KindScript
+				r.Start(def)
+			}
+			if time.Sleep(5 * time.Second); len(r.scriptSlots) != maxScripts {
+				t.Errorf("%s: %d slots are in use, want all", name, len(r.scriptSlots))
+			}
+			for i := range maxScripts + 5 {
+				interrupt(r, fmt.Sprint(i))
+			}
+			if time.Sleep(3 * time.Minute); len(r.scriptSlots) != 0 {
+				t.Errorf("%s: %d slots are still in use", name, len(r.scriptSlots))
+			}
+			for i := range maxScripts + 5 {
+				r.Stop(fmt.Sprint(i))
+			}
+			if len(r.runs) != 0 {
+				t.Errorf("%s: %d stopped checks are still listed", name, len(r.runs))
+			}
+		})
+	}
+}
+
+func TestWaitForSlotDoesNotCountTowardTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, rec := newTestRunner(50 * time.Second)
+		for i := range maxScripts + 1 {
+			def := periodicCheck(fmt.Sprint(i), time.Hour)
+			def.Probe.Kind = localcatalog.KindScript
+			r.Start(def)
+		}
+		time.Sleep(5 * time.Minute)
+		r.Close()
+		if rec.count() != maxScripts+1 || !strings.HasSuffix(rec.last, " passing ok") {
+			t.Errorf("%d reports, the last being %q; want %d that pass", rec.count(), rec.last, maxScripts+1)
+		}
+	})
+}
+
+func TestCheckResumesAfterOverdueRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, rec := newTestRunner(0)
+		var runs atomic.Int64
+		r.probe = func(context.Context, localcatalog.Check) (string, string) {
+			if runs.Add(1) == 1 {
+				time.Sleep(5 * time.Minute)
+			}
+			return catalog.Passing, "ok"
+		}
+		r.Start(periodicCheck("c", time.Hour))
+		time.Sleep(90 * time.Minute)
+		r.Close()
+		if rec.count() != 2 || rec.last != "c passing ok" {
+			t.Errorf("%d reports, the last being %q; want a timeout and a success", rec.count(), rec.last)
+		}
+	})
+}
