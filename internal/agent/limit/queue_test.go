@@ -34,6 +34,9 @@ func TestQueueLimitsActiveAndWaitingCallers(t *testing.T) {
 		expect(0, 2)
 		q.Leave()
 		q.Leave()
+		if len(q.Admitted) != 0 || len(q.active) != 0 {
+			t.Errorf("an idle queue counts %d callers, of which %d are active", len(q.Admitted), len(q.active))
+		}
 		if !q.Enter(time.Second) {
 			t.Error("Enter() on an idle queue = false, want true")
 		}

@@ -3,6 +3,7 @@ package loop
 import (
 	"context"
 	"math"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -81,5 +82,63 @@ func TestUrgentEventsRunBeforeBacklogAndTick(t *testing.T) {
 			}
 		}
 		l.Run(ctx)
+	})
+}
+
+// Each batch waits for HoldUntil and no longer, keeps its order, and delays nothing else.
+func TestBatchesWaitUntilHoldEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := New(NewClock())
+		var log []string
+		record := func(name string) func(time.Duration) {
+			return func(now time.Duration) { log = append(log, name+"@"+now.String()) }
+		}
+		hold, deadline := 2*time.Second, 3*time.Second
+		l.Tick = func(now time.Duration) { record("tick")(now); deadline = time.Hour }
+		l.Flush = func(time.Duration) {}
+		l.Deadline, l.HoldUntil = func() time.Duration { return deadline }, func() time.Duration { return hold }
+		ctx, cancel := context.WithCancel(t.Context())
+		go l.Run(ctx)
+		l.PostBatched(ctx, record("a"))
+		l.PostBatched(ctx, record("b"))
+		time.Sleep(time.Second)
+		l.Post(ctx, record("plain"))
+		l.PostBatched(ctx, func(now time.Duration) { record("c")(now); hold = 5 * time.Second })
+		time.Sleep(1500 * time.Millisecond)
+		l.PostBatched(ctx, record("d"))
+		time.Sleep(3500 * time.Millisecond)
+		l.PostBatched(ctx, record("e"))
+		synctest.Wait()
+		cancel()
+		<-l.Done
+		if got, want := strings.Join(log, " "), "plain@1s a@2s b@2s c@2s tick@3s d@5s e@6s"; got != want {
+			t.Errorf("events = %s, want %s", got, want)
+		}
+		if err := l.Do(t.Context(), func(time.Duration) error { return nil }); err != ErrStopped {
+			t.Errorf("Do() on a stopped loop = %v, want ErrStopped", err)
+		}
+	})
+}
+
+func TestBurstsLoseNoEvent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := New(NewClock())
+		l.Tick, l.Flush = func(time.Duration) {}, func(time.Duration) {}
+		l.Deadline, l.HoldUntil = func() time.Duration { return time.Hour }, func() time.Duration { return 0 }
+		const events = 2*burstSize + 3
+		var next [3]int
+		for queue, post := range []func(context.Context, event) error{l.Post, l.PostUrgent, l.PostBatched} {
+			for i := range events {
+				post(t.Context(), func(time.Duration) {
+					if next[queue] == i {
+						next[queue]++
+					}
+				})
+			}
+		}
+		go l.Run(t.Context())
+		if synctest.Wait(); next != [3]int{events, events, events} {
+			t.Errorf("%v events ran in order, want %d from each queue", next, events)
+		}
 	})
 }

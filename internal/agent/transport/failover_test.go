@@ -26,6 +26,7 @@ import (
 type fleet struct {
 	*testing.T
 	net        *memnet.Net
+	agent      *Servers
 	proxy      http.Handler
 	handle     func(server int, w http.ResponseWriter, r *http.Request)
 	hosts      []*memnet.Host
@@ -42,6 +43,10 @@ func newFleet(t *testing.T, servers int, handle func(server int, w http.Response
 			h.Kill()
 		}
 		time.Sleep(time.Hour)
+		for _, p := range f.ports {
+			checkPortIdle(t, p)
+		}
+		checkSenderIdle(t, f.agent.sender)
 	})
 	handshake := func(c net.Conn, addr netip.AddrPort, protocol byte) (net.Conn, error) {
 		f.handshakes.Add(1)
@@ -54,7 +59,7 @@ func newFleet(t *testing.T, servers int, handle func(server int, w http.Response
 		members = append(members, swim.Member{Name: fmt.Sprint(i), State: swim.Alive, Addr: f.start(i), Tags: agenttags.ServerTags("dc1", fmt.Sprint(i), 8300)})
 		agent.update(members, "client")
 	}
-	f.proxy = agent.Proxy()
+	f.agent, f.proxy = agent, agent.Proxy()
 	return f
 }
 

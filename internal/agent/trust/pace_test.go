@@ -77,3 +77,41 @@ func TestStalledHandshakesHoldNoSlot(t *testing.T) {
 		}
 	})
 }
+
+func TestFailedHandshakesLeaveNothingBehind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, dial := newPacedPolicy(t)
+		lane := p.agentHandshakes
+		for range cap(lane.Slots) {
+			lane.Acquire()
+		}
+		go p.HandshakeLAN(dial(agentIP), serverAddr, 'F') // waits too long
+		gone := dial(agentIP)
+		go p.HandshakeLAN(gone, serverAddr, 'F')
+		time.Sleep(time.Second)
+		gone.Close()
+		time.Sleep(maxHandshakeWait)
+		for range cap(lane.Slots) {
+			lane.Release()
+		}
+		time.Sleep(time.Minute)
+		if len(lane.Slots) > 0 || len(p.openConns.conns) > 0 {
+			t.Errorf("%d slots are held and %d connections are watched, want none", len(lane.Slots), len(p.openConns.conns))
+		}
+	})
+}
+
+func TestConnectionIsClosedAfterTwoConsecutiveFailedChecks(t *testing.T) {
+	p := must(newTestPolicy(writeCertificates(t), "lan=a"))
+	var err error
+	for range 2 {
+		near, _ := net.Pipe()
+		p.openConns.wrap(near).watch(func(Rule) error { return err })
+	}
+	for i, result := range []error{net.ErrClosed, nil, net.ErrClosed, nil, nil, net.ErrClosed, net.ErrClosed} {
+		err = result
+		if p.recheckConns(); (len(p.openConns.conns) == 2) != (i < 6) || len(p.openConns.conns) == 1 {
+			t.Errorf("%d connections are watched after check %d", len(p.openConns.conns), i)
+		}
+	}
+}
