@@ -129,16 +129,20 @@ func (r *Registry) storeAndApply(ctx context.Context, files []datadir.Content,
 	}
 	undo := r.backUp(files...)
 	err := r.saveFiles(files...)
+	var lost bool
 	if err == nil {
-		err = apiErr(r.loop.Do(r.ctx, apply))
+		err = apiErr(r.loop.Do(r.ctx, func(now time.Duration) error {
+			// The loop may have just removed an earlier definition with the same ID, along with
+			// its files. Files that go missing after apply are those of a reaped service.
+			lost = slices.ContainsFunc(files, func(c datadir.Content) bool { return !r.dir.Has(c.File) })
+			return apply(now)
+		}))
 	}
 	if err != nil {
 		undo()
 		return err
 	}
-	// In the meantime, the loop may have removed an earlier definition with the same ID,
-	// along with its files.
-	if slices.ContainsFunc(files, func(c datadir.Content) bool { return !r.dir.Has(c.File) }) {
+	if lost {
 		return r.saveFiles(files...)
 	}
 	return nil

@@ -36,6 +36,8 @@ type memoryFS struct {
 	files  map[string][]byte
 	failOp string // the operation that fails, after it has succeeded skip times
 	skip   int
+
+	statDelay time.Duration
 }
 
 var errDisk = errors.New("disk error")
@@ -85,6 +87,7 @@ func (m *memoryFS) ReadFile(path string) (b []byte, err error) {
 }
 
 func (m *memoryFS) Mode(path string) (fs.FileMode, error) {
+	time.Sleep(m.statDelay)
 	_, err := m.ReadFile(path)
 	return 0o600, err
 }

@@ -10,6 +10,7 @@ import (
 	"praetor/api"
 	"praetor/catalog"
 	"praetor/internal/access"
+	"praetor/internal/apitypes"
 	"praetor/internal/datadir"
 	"praetor/internal/localcatalog"
 )
@@ -212,6 +213,22 @@ func TestServiceRemovedFromFilesLeavesNothingStored(t *testing.T) {
 		f.start()
 		time.Sleep(3 * time.Minute)
 		f.expectCatalog("c:3")
+	})
+}
+
+// A new definition can make a service that is already critical due for removal at once.
+func TestServiceReapedOnRegistrationStaysRemoved(t *testing.T) {
+	withFixture(t, func(t *testing.T, f *fixture) {
+		c := ttlCheck("c", "", time.Hour)
+		f.must(f.RegisterService(t.Context(), service("a", 1, c), false))
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		f.disk.statDelay, c.DeregisterCriticalServiceAfter = time.Millisecond, apitypes.Duration(time.Minute)
+		f.must(f.RegisterService(t.Context(), service("a", 1, c), false))
+		time.Sleep(time.Second)
+		if live, stored := f.definitions(), definitions(f.load(t.Context(), f.disk.clone())); len(live)+len(stored) > 0 {
+			t.Errorf("%d definitions are active and %d are stored, want none", len(live), len(stored))
+		}
 	})
 }
 
