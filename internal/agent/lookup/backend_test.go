@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -175,7 +176,7 @@ func TestEveryKindFallsBackUntilMaxStale(t *testing.T) {
 				b.want(r, "v2", 0)
 				time.Sleep(10 * time.Second)
 				b.want(r, "v2", 0)
-				time.Sleep(1)
+				time.Sleep(time.Nanosecond)
 				b.want(r, "error", 0)
 				b.set(serving(3))
 				b.want(r, "v3", 0)
@@ -200,7 +201,7 @@ func TestUseCacheReusesEachKindForItsTime(t *testing.T) {
 				}
 				time.Sleep(reuse[kind])
 				b.want(r, "v1", 0)
-				time.Sleep(1)
+				time.Sleep(time.Nanosecond)
 				if b.set(serving(2)) != 0 || b.hits.Load() != 1 {
 					b.t.Errorf("kind %d: a hit was not counted, or has caused a request", kind)
 				}
@@ -465,7 +466,45 @@ func TestNodeOfRemoteInstanceResolvesOnlyInItsDatacenter(t *testing.T) {
 		b.want(request(Node, "dc3", "v1"), "v1", 0) // as old as the newest answer that has it
 		b.want(request(Node, "dc2", "v2"), "v2", 0)
 		b.want(request(Node, "dc1", "v2"), "error", 0)
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		b.want(request(Node, "dc3", "v1"), "error", 0)
 	})
+}
+
+func TestOnlyLargeLocalAnswersAreSampled(t *testing.T) {
+	for _, test := range []struct {
+		cfg       Config
+		dc        string
+		instances int
+		age       time.Duration
+		sampled   bool
+	}{
+		{fallbackCfg, "dc1", largeAnswer + 1, wholeMaxAge, true},
+		{fallbackCfg, "dc1", largeAnswer + 1, wholeMaxAge + 1, false},
+		{fallbackCfg, "dc1", largeAnswer, 0, false},
+		{fallbackCfg, "dc2", largeAnswer + 1, 0, false},
+		{useCacheCfg, "dc1", largeAnswer + 1, 2 * unwatchedMaxAge, false},
+	} {
+		withBackend(t, test.cfg, func(b *backend) {
+			var last Request
+			b.set(func(_ context.Context, r Request) (Answer, error) {
+				last = r
+				a := version(r, 1)
+				if r.Limit > 0 {
+					a = version(r, 2)
+					a.Query.Execution.Partial, a.Age = true, time.Minute
+					return a, nil
+				}
+				return a.withInstances(slices.Repeat(a.allInstances(), test.instances)), nil
+			})
+			r := request(Query, test.dc, "q")
+			r.Limit, r.Client.Limit, r.Client.IPv6 = 8, 8, true
+			b.want(r, "v1", 0)
+			time.Sleep(test.age)
+			b.want(r, "v1", 0) // a sample from a lagging server must not undo a change
+			if (last.Limit > 0) != test.sampled || (last.Client.Limit > 0) != test.sampled || last.Client.IPv6 != test.sampled {
+				b.t.Errorf("%+v: the last request was %+v", test, last)
+			}
+		})
+	}
 }

@@ -1,11 +1,9 @@
 package lookup
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"praetor/catalog"
 	"praetor/dns"
@@ -48,43 +46,5 @@ func TestSizeCountsEveryString(t *testing.T) {
 	}
 	if a := (Answer{Instances: instances}); a.indexed().size() <= a.size() {
 		t.Error("the subsets are not counted")
-	}
-}
-
-func TestOnlyLargeLocalAnswersAreSampled(t *testing.T) {
-	for _, test := range []struct {
-		cfg       Config
-		dc        string
-		instances int
-		age       time.Duration
-		sampled   bool
-	}{
-		{fallbackCfg, "dc1", largeAnswer + 1, wholeMaxAge, true},
-		{fallbackCfg, "dc1", largeAnswer + 1, wholeMaxAge + 1, false},
-		{fallbackCfg, "dc1", largeAnswer, 0, false},
-		{fallbackCfg, "dc2", largeAnswer + 1, 0, false},
-		{useCacheCfg, "dc1", largeAnswer + 1, 2 * unwatchedMaxAge, false},
-	} {
-		withBackend(t, test.cfg, func(b *backend) {
-			var last Request
-			b.set(func(_ context.Context, r Request) (Answer, error) {
-				last = r
-				a := version(r, 1)
-				if r.Limit > 0 {
-					a = version(r, 2)
-					a.Query.Execution.Partial, a.Age = true, time.Minute
-					return a, nil
-				}
-				return a.withInstances(slices.Repeat(a.allInstances(), test.instances)), nil
-			})
-			r := request(Query, test.dc, "q")
-			r.Limit, r.Client.Limit, r.Client.IPv6 = 8, 8, true
-			b.want(r, "v1", 0)
-			time.Sleep(test.age)
-			b.want(r, "v1", 0) // a sample from a lagging server must not undo a change
-			if (last.Limit > 0) != test.sampled || (last.Client.Limit > 0) != test.sampled || last.Client.IPv6 != test.sampled {
-				b.t.Errorf("%+v: the last request was %+v", test, last)
-			}
-		})
 	}
 }
