@@ -3,6 +3,7 @@ package catalog
 import (
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"net/netip"
 	"reflect"
@@ -136,6 +137,9 @@ func (s *State) checkViews(t *testing.T) {
 		if !reflect.DeepEqual(got[view], want[view]) {
 			t.Fatalf("view %s = %q, want %q", view, got[view], want[view])
 		}
+	}
+	for key := range s.marks.live.Since(math.MaxUint64-1, "", nil) {
+		t.Fatalf("mark %q has no timestamp, so no search can skip it", key)
 	}
 	for key, mark := range s.marks.live.All("", nil) {
 		if got := s.marks.newestLive(key, mark-1, nil); got < mark {

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -34,15 +35,22 @@ func (s *State) checkInvariants(t *testing.T) {
 }
 
 // checkTimestamps fails the test if a search that relies on the timestamps in a tree
-// misses a record.
+// misses a record, or cannot skip one because it was written without a timestamp.
 func (s *State) checkTimestamps(t *testing.T) {
 	t.Helper()
+	const future = math.MaxUint64 - 1
+	for key := range s.entries.Since(future, "", nil) {
+		t.Fatalf("key %q has no timestamp", key)
+	}
 	for key, r := range s.entries.All("", nil) {
 		if got := s.entries.Newest(key, r.modifyIndex()-1, record.modifyIndex); got < r.modifyIndex() {
 			t.Fatalf("the newest entry under %q is at index %d, but the key was written at %d", key, got, r.modifyIndex())
 		}
 	}
 	for _, set := range []tombstones{s.deleted, s.sessions.endedByNode} {
+		for key := range set.tombs.Since(future, "", nil) {
+			t.Fatalf("the tombstone of %q has no timestamp", key)
+		}
 		for key, tomb := range set.tombs.All("", nil) {
 			if got := set.newest(key, tomb-1); got < tomb {
 				t.Fatalf("the newest tombstone under %q is at index %d, but it has one at %d", key, got, tomb)

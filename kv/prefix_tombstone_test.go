@@ -160,6 +160,11 @@ func TestTidyFreesDeletedEntries(t *testing.T) {
 		txn.Apply(12, Command{Op: OpSet, Key: "a/3"})
 		p[i] = txn.Commit()
 	})
+	p.forEach(t, func(i int) {
+		if snapshottest.Reload(t, p[i], Load).NeedsCompaction() {
+			t.Error("a loaded state needs compaction")
+		}
+	})
 	s, calls := p[0], 0
 	for ; s.NeedsCompaction(); calls++ {
 		s = s.Compact(4)
@@ -168,6 +173,9 @@ func TestTidyFreesDeletedEntries(t *testing.T) {
 		if e != nil {
 			t.Errorf("entry for %q was not dropped", key)
 		}
+	}
+	if !p[0].NeedsCompaction() {
+		t.Error("Compact changed the State that it started from")
 	}
 	if n := s.Tombstones(); n != 9 || calls != 3 {
 		t.Errorf("got %d tombstones after %d calls to Tidy, want 9 after 3", n, calls)

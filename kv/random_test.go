@@ -58,7 +58,7 @@ func randomCommand(rng *rand.Rand, index uint64, s *State) Command {
 
 func randomLockCommand(rng *rand.Rand, index uint64, s *State) Command {
 	c := Command{Key: fmt.Sprint("k", rng.IntN(6)), Session: fmt.Sprint("s", rng.IntN(8))}
-	c.Value = []byte(fmt.Sprint(rng.IntN(2)))
+	c.Value, c.Flags = []byte(fmt.Sprint(rng.IntN(2))), index/4%2
 	switch n := rng.IntN(100); {
 	case n < 40:
 		c.Op = OpAcquire

@@ -186,8 +186,22 @@ func TestReplaceReproducesSavedStateAndRestartsTimers(t *testing.T) {
 			txn.Apply(index, randomLockCommand(rng, index, current))
 			index++
 		}
+		created := map[string]uint64{}
+		for key, e := range txn.All("") {
+			created[key] = e.CreateIndex
+		}
 		txn.Replace(index, saved)
 		s := txn.Commit()
+		for key, e := range s.Scan(Listing{}) {
+			if old, existed := created[key]; existed && e.CreateIndex != old || !existed && e.CreateIndex != index {
+				t.Fatalf("round %d: restored %+v at %d; its CreateIndex was %d", round, e, index, old)
+			}
+		}
+		for key, d := range s.sessions.delays.All("", nil) {
+			if d.Index != index {
+				t.Fatalf("round %d: the lock-delay of %q started at %d, want at the restore", round, key, d.Index)
+			}
+		}
 		s.checkInvariants(t)
 		if d := cmp.Diff(withoutIndexes(saved), withoutIndexes(s)); d != "" {
 			t.Fatalf("round %d (-saved +restored):\n%s", round, d)

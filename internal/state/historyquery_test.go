@@ -75,6 +75,15 @@ func checkHealthQueries(t *testing.T, r *rand.Rand, views []*View, unlimited boo
 	}
 	got, _ = v.NodeHistory("N1", q, nil)
 	wantEqual(t, "events of n1", got.Events, where(all.Events, q.Limit, func(e HealthEvent) bool { return selected(e) && e.Node == "n1" }))
+	ofNode, _ := v.NodeHistory("n1", HistoryQuery{}, nil)
+	ofWeb, _ := v.ServiceHistory("web", HistoryQuery{}, nil)
+	for _, lost := range all.Truncated {
+		isGap := lost.Subject == "nodes" || strings.HasPrefix(lost.Subject, "service ")
+		if slices.Contains(ofNode.Truncated, lost) != (isGap || strings.HasSuffix(lost.Subject, " n1")) ||
+			isGap && slices.Contains(ofWeb.Truncated, lost) != (lost.Subject != "service api") {
+			t.Fatalf("the truncations of n1 %+v or of web %+v are wrong about %+v", ofNode.Truncated, ofWeb.Truncated, lost)
+		}
+	}
 	if !unlimited {
 		return
 	}
@@ -85,8 +94,7 @@ func checkHealthQueries(t *testing.T, r *rand.Rand, views []*View, unlimited boo
 			return i.Node.Node == e.Node && i.Service.CreateIndex <= e.Index
 		})
 	}
-	got, _ = v.ServiceHistory("WEB", HistoryQuery{}, nil)
-	wantEqual(t, "events of web", got.Events, where(all.Events, 0, func(e HealthEvent) bool {
+	wantEqual(t, "events of web", ofWeb.Events, where(all.Events, 0, func(e HealthEvent) bool {
 		return e.ServiceName == "web" || e.ServiceID == "" && (runsOn(views[e.Index-2], e) || runsOn(views[e.Index-1], e) || runsOn(v, e))
 	}))
 	checks, _ := v.Catalog.ChecksInState(catalog.AnyState, nil)
@@ -94,6 +102,11 @@ func checkHealthQueries(t *testing.T, r *rand.Rand, views []*View, unlimited boo
 		last, _ := v.LastCheckEvent(c)
 		want := where(all.Events, 1, func(e HealthEvent) bool { return e.Node == c.Node && e.CheckID == c.CheckID })
 		wantEqual(t, "last event", []HealthEvent{last}, want)
+		other := *c
+		other.Status = catalog.Warning
+		if e, ok := v.LastCheckEvent(&other); ok {
+			t.Fatalf("%+v is said to have caused a warning", e)
+		}
 	}
 }
 
@@ -270,9 +283,21 @@ func TestRestoreAdoptsOnlyOlderHealthHistory(t *testing.T) {
 		check := watchReads(t, before)
 		v := applyAt(t, before, 30, cmds...)
 		check(v, v)
-		h, _ := v.HealthHistory(HistoryQuery{}, nil)
+		h, _ := v.ServiceHistory("web", HistoryQuery{}, nil)
 		wantEqual(t, "health history", fmt.Sprintf("since %d, truncated %d", h.Since.Unix(), len(h.Truncated)), want)
 	}
+}
+
+// A restore adds a gap. If that exceeded the limit, no server could load the next snapshot.
+func TestRestoreKeepsGapsWithinLimit(t *testing.T) {
+	backup := applyAt(t, NewMachine().View, 1, TrackCommand(""))
+	txn := backup.History.keys.Txn()
+	for i := range 1024 {
+		txn.MarkGap(history.Stamp{Index: 1}, fmt.Sprint(i), history.Mark{Index: 1, Reason: history.ByPurge})
+	}
+	backup.History.keys = txn.Commit()
+	v, _ := restoreWithMerge(t, applyAt(t, NewMachine().View, 2, TrackCommand("")), backup)
+	reloadView(t, v)
 }
 
 func TestRevertAcrossRestore(t *testing.T) {

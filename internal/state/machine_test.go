@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"praetor/catalog"
+	"praetor/internal/acl"
 	"praetor/internal/dev/testdepth"
 	"praetor/internal/history"
 	"praetor/internal/lib/radix"
@@ -31,6 +32,7 @@ func blockingReads() []namedRead {
 		{"sessions", func(v *View, w *radix.Waiter) (any, uint64) { return v.KV.Sessions(w) }},
 		{"nodes", func(v *View, w *radix.Waiter) (any, uint64) { return v.Catalog.Nodes(w) }},
 		{"queries", func(v *View, w *radix.Waiter) (any, uint64) { return v.Catalog.Queries(w) }},
+		{"policies", func(v *View, w *radix.Waiter) (any, uint64) { return acl.All[*acl.Policy](v.ACL, w), v.ACL.Index }},
 		{"tracked prefixes", func(v *View, w *radix.Waiter) (any, uint64) { return v.TrackedPrefixes(w) }},
 		{"health history", func(v *View, w *radix.Waiter) (any, uint64) { return v.HealthHistory(all, w) }},
 		{"node history", func(v *View, w *radix.Waiter) (any, uint64) { return v.NodeHistory("N1", all, w) }},
@@ -67,6 +69,8 @@ func randomCommands(t *testing.T, r *rand.Rand, views []*View) [][]byte {
 		config.MinQuorum = r.Uint64N(3)
 		return [][]byte{SetAutopilotCommand(config)}
 	case n == 19:
+		return [][]byte{policyCommand(acl.OpCreate, ""), policyCommand(acl.OpUpdate, fmt.Sprintf(`node %q { policy = "read" }`, node))}
+	case n == 20:
 		saved := saveState(t, views[r.IntN(len(views))])
 		cmds := backupCommands(7, saved, len(saved)/2+1)
 		merge := append(slices.Clone(cmds[:len(cmds)-1]), MergeBackupCommand(7, RestoreTarget{}))
@@ -192,6 +196,11 @@ func (l recordedLog) checkEffects(t *testing.T, m *Machine, before *View) {
 	if m.View.Backup == nil && m.LoadedBackup.View != nil || m.batch.loadedBackup.View != nil || m.batch.replacedKV != nil {
 		t.Fatalf("index %d: the machine retains the state of a finished restore", m.View.Index)
 	}
+	for _, txn := range m.batch.committed[len(m.batch.committed):cap(m.batch.committed)] {
+		if txn != nil {
+			t.Fatalf("index %d: the machine retains a transaction of an earlier batch", m.View.Index)
+		}
+	}
 	m.StartedTimers, m.ReplacedKV, m.Restored = nil, nil, false
 }
 
@@ -260,13 +269,17 @@ func TestRestoreInBatchHasEffectsOfItsEntries(t *testing.T) {
 		sess := &kv.Session{ID: id, Node: "n1", Behavior: kv.BehaviorRelease, TTL: time.Minute, LockDelay: time.Second}
 		return KVCommand(kv.Command{Op: kv.OpSessionCreate, Create: sess})
 	}
+	lock := func(key string) []byte { return KVCommand(kv.Command{Op: kv.OpAcquire, Key: key, Session: "s"}) }
 	for _, savedID := range []string{"same", "other"} {
 		saved := saveState(t, mustApply(t, NewMachine().View, node(savedID), session("saved")))
 		backup := backupCommands(7, saved, len(saved))
 		merge := append(slices.Clone(backup[:2]), MergeBackupCommand(7, RestoreTarget{}))
 		for _, restore := range [][][]byte{backup, merge, restoreCommands(7, saved, len(saved))} {
-			lock := KVCommand(kv.Command{Op: kv.OpAcquire, Key: "a/1", Session: "s"})
-			writes := [][]byte{node("same"), session("s"), lock, TrackCommand("a/"), putCommand("a/2", "x"), RegisterCommand(nodeReg("n2"))}
+			writes := [][]byte{
+				node("same"), session("ended"), DeregisterCommand(catalog.Deregistration{Node: "n1"}),
+				Stamp(node("same"), time.Unix(1, 0), ""), // starts the history while transactions are open
+				session("s"), lock("a/1"), lock("a/3"), TrackCommand("a/"), putCommand("a/2", "x"), RegisterCommand(nodeReg("n2")),
+			}
 			cmds := slices.Concat(restore[:2], writes, restore[2:], [][]byte{RegisterCommand(nodeReg("n3")), putCommand("a/2", "y")})
 			l, m := recordedLog{views: []*View{NewMachine().View}}, NewMachine()
 			for i, cmd := range cmds {
@@ -282,6 +295,9 @@ func TestRestoreInBatchHasEffectsOfItsEntries(t *testing.T) {
 			applyAndWake(t, &m, l.entries[2:])
 			check(m.View, l.views[len(cmds)])
 			l.checkEffects(t, &m, before)
+			if m.View.KV.Held("s") != nil { // only a merge keeps the locked keys
+				wantEqual(t, "keys that differ from the backup", keysWithVersions(m.View, 0), []string{"a/1", "a/2", "a/3"})
+			}
 			wantEqual(t, "hash", m.View.Hash(), l.views[len(cmds)].Hash())
 		}
 	}
