@@ -35,9 +35,12 @@ func TestRecoverErrors(t *testing.T) {
 	expectError(t, "known epoch", c.Recover(0, configOf("n1"), firstEpoch), ErrConfiguration)
 	expect(t, "effects of failed recoveries", c.HasEffects(), false)
 	c.startRecovering()
-	c.must(c.Recover(0, configOf("n1"), secondEpoch))
+	c.cfg.DisablePreVote = false
+	c.must(c.Recover(0, configOf("n1", "n2"), secondEpoch))
+	expect(t, "Newcomer", c.Newcomer(), false)
+	c.must(c.Recover(0, configOf("n1"), secondEpoch+1))
 	c.flush()
-	expect(t, "committed", c.Committed(), 3)
+	expect(t, "committed", c.Committed(), 4)
 
 	_, err := StoredConfiguration(Stored{Entries: makeEntries(1, 1)})
 	expectError(t, "StoredConfiguration", err, ErrNoConfiguration)
@@ -141,5 +144,53 @@ func TestForkSurvivesCompaction(t *testing.T) {
 		c.receive("n3", AppendReject{PrevIndex: meta.Index, HintIndex: 1})
 		c.SnapshotData(c.now, c.Effects().SnapshotReads[0], nil, true, nil)
 		expectMessages(t, c.flush(), Fork{last}, SnapshotPart{Meta: meta, Last: true})
+	}
+}
+
+func TestOnlyLogOfEarlierEpochIsFenced(t *testing.T) {
+	c := newTestServer(t, nil)
+	c.deliver("n2", firstTerm, Heartbeat{})
+	expect(t, "an empty server is fenced", c.Fenced(), false)
+	c = newTestServer(t, nil, 1, firstTerm, firstTerm)
+	request := AppendRequest{PrevIndex: 2, PrevTerm: firstTerm, Entries: makeEntries(3, firstTerm+1)}
+	expectMessages(t, c.deliver("n2", firstTerm+1, request), AppendAccept{Match: 3})
+}
+
+// A wrong fork point could make a follower discard acknowledged writes.
+func TestLeaderSendsNoForkThatItDoesNotKnow(t *testing.T) {
+	snapshot := SnapshotMeta{Index: 4, Term: secondTerm, Config: configOf("n1", "n2", "n3")}
+	for _, entries := range [][]Entry{nil, makeEntries(4, secondTerm)} {
+		for _, old := range []fork{{}, {firstEpoch, Position{1, 1}}} {
+			c := newTestServer(t, func(_ *Config, st *Stored) {
+				*st = Stored{Hard: HardState{Term: secondTerm}, Snapshot: snapshot, Entries: entries}
+			})
+			c.fork = old
+			c.timeOut()
+			c.deliver("n2", c.Term(), VoteResponse{Granted: true})
+			c.receive("n3", AppendReject{PrevIndex: 4, HintIndex: 1})
+			c.SnapshotData(c.now, c.Effects().SnapshotReads[0], nil, true, nil)
+			expectMessages(t, c.flush(), SnapshotPart{Meta: snapshot, Last: true})
+		}
+	}
+}
+
+func TestOfflineRecover(t *testing.T) {
+	old, target := configOf("n1", "n2"), configOf("n1")
+	lookalike := Entry{Index: 2, Term: 1, Data: AppendConfiguration(nil, target)}
+	for _, st := range []Stored{
+		{Snapshot: SnapshotMeta{Index: 2, Term: 1, Config: old}},
+		{Entries: []Entry{configEntry(1, 1, target), configEntry(2, 1, old)}},
+		{Entries: []Entry{configEntry(1, 1, old), lookalike}},
+	} {
+		for term, want := range map[Term]Term{1: 2 * recoveryTermJump, 5 * recoveryTermJump: 5*recoveryTermJump + 1} {
+			st.Hard = HardState{Cluster: 1, Term: term, Vote: "n2"}
+			w, err := Recover(st, target)
+			expectError(t, "Recover", err, nil)
+			entries := []Entry{configEntry(3, 1+recoveryTermJump, target)}
+			expect(t, "write", w, Write{Hard: &HardState{Cluster: 1, Term: want}, Entries: entries})
+		}
+	}
+	if _, err := decodeEntries(AppendEntry(nil, Entry{Term: 1})); err == nil {
+		t.Error("ReadEntry accepted index 0")
 	}
 }

@@ -232,3 +232,23 @@ func TestWindowReopens(t *testing.T) {
 	c.accept("n2")
 	expect(t, "at the end", c.Peers()[0], PeerStatus{ID: "n2", State: "replicate", Match: 10, Next: 11})
 }
+
+func TestChangeWaitsForItsOwnEntry(t *testing.T) {
+	for _, target := range []Configuration{configOf("n2", "n3"), configOf("n2")} {
+		c := newTestServer(t, nil, 1).makeLeader()
+		c.must(c.propose(20))
+		c.must(c.change(target))
+		c.deliver("n2", 2, AppendAccept{Match: 3})
+		c.deliver("n3", 2, AppendAccept{Match: 3})
+		expect(t, "role", c.Role(), Leader)
+		expect(t, "commit index and last index", []Index{c.Committed(), c.LastIndex()}, []Index{3, 4})
+	}
+}
+
+func TestTransferWithoutTarget(t *testing.T) {
+	c := newTestServer(t, nil, 1).makeLeader()
+	expectMessages(t, c.deliver("n2", 2, TimeoutNow{}))
+	expectError(t, "no responsive voter", c.Transfer(c.now+200*ms, ""), ErrNotVoter)
+	c.StepDown(c.now)
+	expectError(t, "follower", c.Transfer(c.now, "n2"), ErrNotLeader)
+}

@@ -202,3 +202,14 @@ func TestRecoveringServerConfirmsLeader(t *testing.T) {
 	expectMessages(t, c.deliver("n2", 2, Heartbeat{Commit: 5}), ReadRequest{Seq: seq + 4})
 	expect(t, "Newcomer after the second loss", c.Newcomer(), true)
 }
+
+func TestRecoveringServerCatchesUpFromSnapshot(t *testing.T) {
+	for index, recovering := range map[Index]bool{6: false, 7: false, 8: true} {
+		c := newTestServer(t, nil)
+		seq := c.forwarded.nextSeq
+		c.deliver("n2", 3, Heartbeat{})
+		c.deliver("n2", 3, ReadResponse{Seq: seq, Index: index, OK: true})
+		c.deliver("n2", 3, chunk(0, "a", true)) // ends at 7/2
+		expect(t, "Newcomer", c.Newcomer(), recovering)
+	}
+}

@@ -255,3 +255,34 @@ func TestHeldAcknowledgmentsAreCombinedOnlyForOneLeaderAndTerm(t *testing.T) {
 	d.hold(4, want[0])
 	expect(t, "oldest and newest write", []WriteID{d.held[0].after, d.held[maxHeldMessages-1].after}, []WriteID{3, 4})
 }
+
+func TestCompactRetainsEntriesForSlowestFollower(t *testing.T) {
+	for _, ids := range [][2]NodeID{{"n2", "n3"}, {"n3", "n2"}} {
+		c := newTestServer(t, func(cfg *Config, _ *Stored) { cfg.KeepEntries = -1 }, 1).makeLeader()
+		c.must(c.propose(20, 20, 20))
+		c.accept(ids[0])
+		c.deliver(ids[1], 2, AppendAccept{Match: 3})
+		c.compactAt(5)
+		expect(t, "first index", c.FirstIndex(), 4)
+	}
+}
+
+// A follower with appends in flight falls behind the log. It then needs only the entries
+// after its snapshot, and starts with an empty window.
+func TestSnapshotReplacesAppendsInFlight(t *testing.T) {
+	c := newTestServer(t, func(cfg *Config, _ *Stored) { cfg.KeepEntries, cfg.MaxInflight, cfg.MaxAppendBytes = 2, 2, 1 }, 1).makeLeader()
+	c.must(c.propose(20, 20, 20, 20, 20, 20, 20, 20, 20, 20))
+	c.now += 200 * ms
+	c.accept("n2")
+	c.compactAt(9)
+	c.receive("n3", AppendAccept{Match: 3})
+	read := c.Effects().SnapshotReads[0]
+	c.compactAt(12)
+	expect(t, "first index", c.FirstIndex(), 10)
+	expect(t, "n3", c.Peers()[1], PeerStatus{ID: "n3", State: "snapshot", Match: 3, Next: 5})
+
+	c.now += 10 * ms
+	c.SnapshotData(c.now, read, nil, false, errors.New("replaced"))
+	c.receive("n3", HeartbeatAck{SentAt: c.now - ms})
+	expect(t, "reads after a heartbeat from before the error", len(c.Effects().SnapshotReads), 0)
+}

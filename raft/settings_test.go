@@ -138,8 +138,8 @@ func TestStartFromEveryOverlapOfLogAndSnapshot(t *testing.T) {
 			}
 			_, known := c.log.term(base.Index)
 			expect(t, "term of the base is known", known, want.First == 1 || want.First == 5)
-			c.deliver("n2", 3, AppendRequest{PrevIndex: want.Last, PrevTerm: want.LastTerm, Entries: makeEntries(want.Last+1, 3)})
-			expect(t, "the caller's entries", string(all[4].Data)+all[5].String(), "y6/3 y")
+			c.deliver("n2", 4, AppendRequest{PrevIndex: want.Last, PrevTerm: want.LastTerm, Entries: makeEntries(want.Last+1, 4)})
+			expect(t, "the caller's entries", all[4:], makeEntries(5, 3, 3))
 		}
 	}
 }
