@@ -268,6 +268,12 @@ func TestLoadRejectsCorruptSnapshot(t *testing.T) {
 	if err := loadFrames("catalog\x01\x00\x01\x01\x01\x00\x00", node, service("n"), check("n", "s")); err != nil {
 		t.Errorf("loading a valid snapshot: %v", err)
 	}
+	if err := errors.Join(
+		loadFrames("catalog\x02\x00\x01\x00\x01\x00\x00\x01", node, check("n", ""), coord),
+		loadFrames("catalog\x03\x00\x01\x00\x01\x00\x00\x01\x01", node, check("n", ""), coord, query("i", "a")),
+	); err != nil {
+		t.Errorf("loading snapshots of versions 2 and 3: %v", err)
+	}
 }
 
 func FuzzDecodeCommand(f *testing.F) {

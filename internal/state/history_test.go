@@ -130,7 +130,13 @@ func TestLargeDeletionIsUndoneOrReported(t *testing.T) {
 	if v := applyAt(t, trackedFolder(20_000), 1, deleteAll, RevertCommand(undo)); v.KV.Len() != 20_000 {
 		t.Errorf("restored %d keys, want 20000", v.KV.Len())
 	}
-	v := applyAt(t, trackedFolder(maxRecordedDeletions+1), 1, deleteAll)
+	full := trackedFolder(maxRecordedDeletions + 1)
+	atLimit := stores{kv: full.KV.Txn(), historyState: full.History}
+	atLimit.kv.Apply(3, kv.Command{Op: kv.OpDelete, Key: "a/0"})
+	if _, overLimit := atLimit.listForDeletion([]string{"a/"}); overLimit != 0 {
+		t.Errorf("the largest deletion that can be recorded exceeds the limit by %v", overLimit)
+	}
+	v := applyAt(t, full, 1, deleteAll)
 	wantVersions(t, v, "a/1", "count:a/")
 	if _, _, err := v.PlanRevert(undo); !errors.Is(err, ErrNotCovered) {
 		t.Errorf("PlanRevert() = %v, want ErrNotCovered", err)

@@ -8,6 +8,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"praetor/catalog"
+	"praetor/internal/acl"
 	"praetor/kv"
 )
 
@@ -137,6 +138,33 @@ func TestMergeReportsWhatTheBackupLacks(t *testing.T) {
 		want := "1 x autopilot configuration kept: the backup has none\n1 x key history discarded: the backup has none" + more
 		wantEqual(t, "report", strings.Join(report, "\n"), want)
 	}
+}
+
+func TestUnreadableHistoryDoesNotFailRestore(t *testing.T) {
+	backup := mustApply(t, NewMachine().View, putCommand("a", "1"), BeginRestoreCommand(historyUploadID, 1),
+		RestoreChunkCommand(historyUploadID, 0, []byte("x")))
+	var saved strings.Builder
+	SaveView(&saved, backup)
+	cmds := backupCommands(7, []byte(saved.String()), 1000)
+	v := applyAt(t, NewMachine().View, 1, cmds[:len(cmds)-1]...)
+	v, res, _, _ := v.Apply(MergeBackupCommand(7, RestoreTarget{}))
+	if v.KV.Len() != 1 || v.Upload != nil || !strings.Contains(string(res.Data), "history left out: it is unreadable") {
+		t.Errorf("restored %d keys with the notes %s; error: %q", v.KV.Len(), res.Data, res.Err)
+	}
+}
+
+func TestMergeLeavesPoliciesOfSecondaryToPrimary(t *testing.T) {
+	replicate, _ := ACLCommand(acl.Command{Op: acl.OpCopy, Copy: acl.Copy{Index: 1}})
+	cmds := backupCommands(7, saveState(t, mustApply(t, NewMachine().View, replicate, policyCommand(acl.OpCreate, ""))), 1000)
+	for _, secondary := range []bool{false, true} {
+		cmds[len(cmds)-1] = MergeBackupCommand(7, RestoreTarget{Secondary: secondary})
+		v := mustApply(t, mustApply(t, NewMachine().View, replicate), cmds...)
+		if p := acl.Get[*acl.Policy](v.ACL, testPolicyID, nil); (p == nil) != secondary {
+			t.Errorf("secondary: %v; restored the policy %+v", secondary, p)
+		}
+	}
+	cmds[len(cmds)-1] = RestoreBackupCommand(7)
+	wantEqual(t, "the level after restoring a policy", mustApply(t, NewMachine().View, cmds...).Level, ACLLevel)
 }
 
 func TestBackupBelongsToDatacenterOfItsLiveAgents(t *testing.T) {
