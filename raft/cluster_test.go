@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"praetor/internal/dev/script"
 	"praetor/internal/lib/wire"
 )
 
@@ -193,7 +194,11 @@ func (m *member) check(t testing.TB) {
 	if m.raft == nil {
 		return
 	}
-	if err := m.checkWithDisk(); err != nil {
+	check := m.checkWithDisk
+	if script.Lab {
+		check = m.raft.Check // a reader's solution may keep its state differently
+	}
+	if err := check(); err != nil {
 		t.Fatal(err)
 	}
 }

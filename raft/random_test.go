@@ -15,7 +15,7 @@ import (
 // snapshots, leadership transfers and membership changes. After every step it checks
 // the paper's guarantees (raft figure 3) and that reads are linearizable.
 func TestRandomSchedules(t *testing.T) {
-	seeds, steps := testdepth.Pick(10, 60, 60), 3000
+	seeds, steps := testdepth.Pick(10, 100, 250), 3000
 	for seed := range seeds {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 			w := newWorld(t, uint64(seed), 3+2*(seed%2))
