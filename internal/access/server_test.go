@@ -133,7 +133,7 @@ func TestServerTrustsItsStateForOneTTL(t *testing.T) {
 		s.delete("a")
 		time.Sleep(ttl - catchUpTimeout/2) // the age counts from the start of the barrier
 		s.expect("a", "ok")
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		s.barrierTime.Store(int64(time.Hour))
 		start := time.Now()
 		s.expect("a", "unresolved")
