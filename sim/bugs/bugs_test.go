@@ -36,12 +36,11 @@ func mustAll(t *testing.T) []Bug {
 	return all
 }
 
-// allWithExtras returns the built-in bugs plus those in the blind and agents
-// directories.
+// allWithExtras returns the built-in bugs plus those in the subdirectories.
 func allWithExtras(t *testing.T) []Bug {
 	t.Helper()
 	all := mustAll(t)
-	for _, dir := range []string{"blind", "agents"} {
+	for _, dir := range []string{"blind", "agents", "unseen"} {
 		more, err := load(dir)
 		if err != nil {
 			t.Fatal(err)
