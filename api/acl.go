@@ -18,43 +18,60 @@ func (a *API) aclRoutes() []route {
 	// crudRoute returns the route for one kind of row. A PUT without an ID creates a
 	// row.
 	crudRoute := func(path, parameters string, getHandler, putHandler, deleteHandler handler) route {
-		return route{path: path, audience: anyone, methods: []method{{"GET", parameters, aclRead, getHandler}, {"PUT", "", aclWrite, putHandler}, {"DELETE", "", aclWrite, deleteHandler}}}
+		return route{
+			path: path, audience: anyone, methods: []method{
+				{"GET", parameters, aclRead, getHandler}, {"PUT", "", aclWrite, putHandler},
+				{"DELETE", "", aclWrite, deleteHandler},
+			},
+		}
 	}
 	return []route{
 		{path: "/v1/acl/bootstrap", audience: anyone, methods: put("", public, a.inPrimary(a.aclBootstrap))},
 		{path: "/v1/acl/replication", audience: anyone, methods: get("", public, a.aclReplication)},
-		{path: "/v1/acl/explain", audience: anyone, local: true, crossDC: true, methods: get("resource access name as", explainPermission, a.aclExplain)},
-		{path: "/v1/internal/acl/authorize", audience: anyone, methods: []method{{"POST", "", anyToken, a.aclAuthorize}}},
+		{path: "/v1/acl/explain", audience: anyone, local: true, crossDC: true,
+			methods: get("resource access name as", explainPermission, a.aclExplain)},
+		{path: "/v1/internal/acl/authorize", audience: anyone,
+			methods: []method{{"POST", "", anyToken, a.aclAuthorize}}},
 		{path: "/v1/agent/token/", audience: users, local: true, methods: put("", agentWrite, a.agentTokenSet)},
 
-		{path: "/v1/acl/tokens", audience: anyone, methods: get("policy role authmethod servicename", aclRead, a.tokenList)},
+		{path: "/v1/acl/tokens", audience: anyone,
+			methods: get("policy role authmethod servicename", aclRead, a.tokenList)},
 		{path: "/v1/acl/token/self", audience: anyone, methods: get("expanded", anyToken, a.tokenSelf)},
 		crudRoute("/v1/acl/token/", "expanded", a.tokenGet, a.tokenPut, a.tokenDelete),
 
 		{path: "/v1/acl/policies", audience: anyone, methods: get("", aclRead, a.inReplicaOrPrimary(a.policyList))},
-		{path: "/v1/acl/policy/name/", audience: anyone, methods: get("", aclRead, a.inReplicaOrPrimary(readRow(a, acl.GetByName, returnAsStored[*acl.Policy])))},
-		crudRoute("/v1/acl/policy/", "", a.inReplicaOrPrimary(readRow(a, acl.Get, returnAsStored[*acl.Policy])), a.inPrimary(a.policyPut), a.inPrimary(deleteRow[*acl.Policy](a))),
+		{path: "/v1/acl/policy/name/", audience: anyone,
+			methods: get("", aclRead, a.inReplicaOrPrimary(readRow(a, acl.GetByName, returnAsStored[*acl.Policy])))},
+		crudRoute("/v1/acl/policy/", "", a.inReplicaOrPrimary(readRow(a, acl.Get, returnAsStored[*acl.Policy])),
+			a.inPrimary(a.policyPut), a.inPrimary(deleteRow[*acl.Policy](a))),
 
 		{path: "/v1/acl/roles", audience: anyone, methods: get("policy", aclRead, a.inReplicaOrPrimary(a.roleList))},
-		{path: "/v1/acl/role/name/", audience: anyone, methods: get("", aclRead, a.inReplicaOrPrimary(readRow(a, acl.GetByName, withCurrentLinks)))},
-		crudRoute("/v1/acl/role/", "", a.inReplicaOrPrimary(readRow(a, acl.Get, withCurrentLinks)), a.inPrimary(a.rolePut), a.inPrimary(deleteRow[*acl.Role](a))),
+		{path: "/v1/acl/role/name/", audience: anyone,
+			methods: get("", aclRead, a.inReplicaOrPrimary(readRow(a, acl.GetByName, withCurrentLinks)))},
+		crudRoute("/v1/acl/role/", "", a.inReplicaOrPrimary(readRow(a, acl.Get, withCurrentLinks)),
+			a.inPrimary(a.rolePut), a.inPrimary(deleteRow[*acl.Role](a))),
 
 		{path: "/v1/acl/templated-policies", audience: anyone, methods: get("", aclRead, templateList)},
 		{path: "/v1/acl/templated-policy/name/", audience: anyone, methods: get("", aclRead, templateGet)},
-		{path: "/v1/acl/templated-policy/preview/", audience: anyone, methods: []method{{"POST", "", aclRead, templatePreview}}},
+		{path: "/v1/acl/templated-policy/preview/", audience: anyone,
+			methods: []method{{"POST", "", aclRead, templatePreview}}},
 
 		{path: "/v1/acl/auth-methods", audience: anyone, methods: get("", aclRead, a.authMethodList)},
-		crudRoute("/v1/acl/auth-method/", "", readRow(a, acl.Get, redactAuthMethod), a.authMethodPut, deleteRow[*acl.AuthMethod](a)),
+		crudRoute("/v1/acl/auth-method/", "", readRow(a, acl.Get, redactAuthMethod),
+			a.authMethodPut, deleteRow[*acl.AuthMethod](a)),
 		{path: "/v1/acl/binding-rules", audience: anyone, methods: get("authmethod", aclRead, a.bindingList)},
-		crudRoute("/v1/acl/binding-rule/", "", readRow(a, acl.Get, returnAsStored[*acl.BindingRule]), a.bindingPut, deleteRow[*acl.BindingRule](a)),
+		crudRoute("/v1/acl/binding-rule/", "", readRow(a, acl.Get, returnAsStored[*acl.BindingRule]),
+			a.bindingPut, deleteRow[*acl.BindingRule](a)),
 		{path: "/v1/acl/login", audience: anyone, methods: []method{{"POST", "", public, a.aclLogin}}},
-		{path: "/v1/acl/logout", audience: anyone, methods: []method{{"POST", "", &permission{text: "a token created by login"}, a.aclLogout}}},
+		{path: "/v1/acl/logout", audience: anyone,
+			methods: []method{{"POST", "", &permission{text: "a token created by login"}, a.aclLogout}}},
 	}
 }
 
 // isACLPath reports whether path exists only when ACLs are enabled.
 func isACLPath(path string) bool {
-	return strings.HasPrefix(path, "/v1/acl/") || strings.HasPrefix(path, "/v1/internal/acl/") || strings.HasPrefix(path, "/v1/agent/token/")
+	return strings.HasPrefix(path, "/v1/acl/") || strings.HasPrefix(path, "/v1/internal/acl/") ||
+		strings.HasPrefix(path, "/v1/agent/token/")
 }
 
 // forwardToPrimary prepares the request for the primary datacenter and returns the
@@ -114,7 +131,9 @@ type aclRow interface {
 
 // readRow returns a handler that responds with the row named in the path. find looks
 // the row up, and convert prepares it for the response.
-func readRow[R aclRow](a *API, find func(*acl.State, string, *radix.Waiter) R, convert func(*call, *acl.State, R) R) handler {
+func readRow[R aclRow](
+	a *API, find func(*acl.State, string, *radix.Waiter) R, convert func(*call, *acl.State, R) R,
+) handler {
 	return func(c *call) (any, error) {
 		var zero R
 		if c.pathArg == "" {

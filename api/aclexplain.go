@@ -22,7 +22,8 @@ func (a *API) aclExplain(c *call) (any, error) {
 	if as := c.params.text("as"); as != "" {
 		purpose, ok := access.PurposeByName[as]
 		if !ok {
-			return nil, Invalidf("Invalid value for parameter \"as\": expected default, agent, dns, replication or %s", access.ServiceRegistration)
+			return nil, Invalidf("Invalid value for parameter \"as\": expected default, agent, dns, replication or %s",
+				access.ServiceRegistration)
 		}
 		token = guard.Tokens.For(purpose)
 	}
@@ -32,8 +33,9 @@ func (a *API) aclExplain(c *call) (any, error) {
 		return nil, err
 	}
 	e := Explanation{
-		Origin: cmp.Or(caller.Origin, "the request"), DefaultPolicy: guard.DefaultPolicy(), Warnings: orEmpty(acl.ShadowWarnings(caller.Rules)),
-		Sources: mapSlice(caller.Rules, func(s *acl.Ruleset) string { return s.From }),
+		Origin: cmp.Or(caller.Origin, "the request"), DefaultPolicy: guard.DefaultPolicy(),
+		Warnings: orEmpty(acl.ShadowWarnings(caller.Rules)),
+		Sources:  mapSlice(caller.Rules, func(s *acl.Ruleset) string { return s.From }),
 	}
 	if token.Secret == "" {
 		e.Origin = "none: the request has no token, and agent " + guard.Node + " has no default token"

@@ -53,7 +53,9 @@ func (a *API) authMethodList(c *call) (any, error) {
 
 func (a *API) authMethodPut(c *call) (any, error) {
 	m, ttl, op := new(acl.AuthMethod), Duration(0), acl.OpCreate
-	if err := c.decode(into(m, stampFields, apitypes.Fields{"MaxTokenTTL": &ttl, "NamespaceRules": apitypes.Unsupported})); err != nil {
+	if err := c.decode(into(m, stampFields, apitypes.Fields{
+		"MaxTokenTTL": &ttl, "NamespaceRules": apitypes.Unsupported,
+	})); err != nil {
 		return nil, err
 	}
 	if c.pathArg != "" {
@@ -82,11 +84,15 @@ func (a *API) authMethodPut(c *call) (any, error) {
 // bindingRules returns the binding rules of an auth method, or all binding rules if
 // method is empty.
 func bindingRules(s *acl.State, method string, w *radix.Waiter) []*acl.BindingRule {
-	return filterSlice(acl.All[*acl.BindingRule](s, w), func(b *acl.BindingRule) bool { return method == "" || strings.EqualFold(b.AuthMethod, method) })
+	return filterSlice(acl.All[*acl.BindingRule](s, w), func(b *acl.BindingRule) bool {
+		return method == "" || strings.EqualFold(b.AuthMethod, method)
+	})
 }
 
 func (a *API) bindingList(c *call) (any, error) {
-	return a.readACL(c, func(s *acl.State, w *radix.Waiter) any { return bindingRules(s, c.params.text("authmethod"), w) })
+	return a.readACL(c, func(s *acl.State, w *radix.Waiter) any {
+		return bindingRules(s, c.params.text("authmethod"), w)
+	})
 }
 
 // bindingPut validates a binding rule against example claims and stores it.

@@ -95,5 +95,7 @@ func templatePreview(c *call) (any, error) {
 	}
 	sum := sha256.Sum256([]byte(rules))
 	id := entropy.UUID([16]byte(sum[:]))
-	return acl.Policy{ID: id, Name: "synthetic-policy-" + id, Description: "generated from " + t.TemplateName, Rules: rules}, nil
+	return acl.Policy{
+		ID: id, Name: "synthetic-policy-" + id, Description: "generated from " + t.TemplateName, Rules: rules,
+	}, nil
 }

@@ -20,7 +20,8 @@ const minTokenTTL = time.Minute
 var (
 	errTokenNotFound = fmt.Errorf("token does not exist: %w", acl.ErrNotFound)
 
-	errLocalTokensDisabled = errors.New("Local tokens are disabled: set acl.enable_token_replication to use them in a secondary datacenter")
+	errLocalTokensDisabled = errors.New(
+		"Local tokens are disabled: set acl.enable_token_replication to use them in a secondary datacenter")
 )
 
 // aclBootstrap creates and returns the initial management token. It succeeds only once.
@@ -29,7 +30,8 @@ func (a *API) aclBootstrap(c *call) (any, error) {
 	if err := c.decodeOptional(into(&body, stampFields)); err != nil {
 		return nil, err
 	}
-	t := acl.NewManagementToken(a.newID(), cmp.Or(body.BootstrapSecret, a.newID()), "Bootstrap Token (Global Management)", a.cfg.Now())
+	t := acl.NewManagementToken(a.newID(), cmp.Or(body.BootstrapSecret, a.newID()),
+		"Bootstrap Token (Global Management)", a.cfg.Now())
 	if !uuidPattern.MatchString(t.SecretID) {
 		return nil, errors.New("Invalid Token: BootstrapSecret is not a valid UUID")
 	}
@@ -82,7 +84,10 @@ func (a *API) tokenList(c *call) (any, error) {
 	}
 	list := acl.All[*acl.Token]
 	filters := 0
-	for param, use := range map[string]acl.Use{"policy": acl.UsesPolicy, "role": acl.UsesRole, "authmethod": acl.UsesAuthMethod, "servicename": acl.UsesService} {
+	for param, use := range map[string]acl.Use{
+		"policy": acl.UsesPolicy, "role": acl.UsesRole, "authmethod": acl.UsesAuthMethod,
+		"servicename": acl.UsesService,
+	} {
 		if name := c.params.text(param); name != "" {
 			list = func(s *acl.State, w *radix.Waiter) []*acl.Token { return s.TokensUsing(use, name, w) }
 			filters++
@@ -145,7 +150,9 @@ type expandedToken struct {
 }
 
 func (a *API) expandToken(c *call, s *acl.State, t *acl.Token) expandedToken {
-	roles := mapSlice(t.Roles, func(l acl.Link) *acl.Role { return withCurrentLinks(c, s, acl.Get[*acl.Role](s, l.ID, nil)) })
+	roles := mapSlice(t.Roles, func(l acl.Link) *acl.Role {
+		return withCurrentLinks(c, s, acl.Get[*acl.Role](s, l.ID, nil))
+	})
 	links := slices.Clone(t.Policies)
 	for _, r := range roles {
 		links = append(links, filterSlice(r.Policies, func(l acl.Link) bool { return !slices.Contains(links, l) })...)
@@ -237,7 +244,8 @@ func (a *API) tokenDelete(c *call) (any, error) {
 func (a *API) agentTokenSet(c *call) (any, error) {
 	purpose, ok := access.PurposeByName[c.pathArg]
 	if !ok {
-		return nil, NotFoundf("Token type is unknown: expected default, agent, dns, agent_recovery, replication or %s", access.ServiceRegistration)
+		return nil, NotFoundf("Token type is unknown: expected default, agent, dns, agent_recovery, replication or %s",
+			access.ServiceRegistration)
 	}
 	var body struct{ Token string }
 	if err := c.decode(into(&body, stampFields)); err != nil {

@@ -16,14 +16,19 @@ func (a *API) agentRoutes() []route {
 		{path: "/v1/agent/self", audience: users, local: true, methods: get("", agentRead, a.agentSelf)},
 		{path: "/v1/agent/version", audience: users, local: true, methods: get("", public, a.agentVersion)},
 		{path: "/v1/agent/metrics", audience: users, local: true, methods: get("format", agentRead, a.agentMetrics)},
-		{path: "/v1/agent/metrics/stream", audience: users, local: true, methods: get("", agentRead, a.agentMetricsStream)},
-		{path: "/v1/agent/members", audience: users, local: true, methods: get("filter segment wan", perNodeRead, a.agentMembers)},
-		{path: "/v1/agent/join/", audience: users, local: true, missing: noAddress, methods: put("wan", agentWrite, a.agentJoin)},
+		{path: "/v1/agent/metrics/stream", audience: users, local: true,
+			methods: get("", agentRead, a.agentMetricsStream)},
+		{path: "/v1/agent/members", audience: users, local: true,
+			methods: get("filter segment wan", perNodeRead, a.agentMembers)},
+		{path: "/v1/agent/join/", audience: users, local: true, missing: noAddress,
+			methods: put("wan", agentWrite, a.agentJoin)},
 		{path: "/v1/agent/leave", audience: users, local: true, methods: put("", agentWrite, a.agentLeave)},
 		{path: "/v1/agent/leave-wan", audience: users, local: true, methods: put("", operatorWrite, a.agentLeaveWAN)},
-		{path: "/v1/agent/force-leave/", audience: users, local: true, putDeletes: true, missing: noNode, methods: put("prune wan", operatorOrUnclustered, a.agentForceLeave)},
+		{path: "/v1/agent/force-leave/", audience: users, local: true, putDeletes: true, missing: noNode,
+			methods: put("prune wan", operatorOrUnclustered, a.agentForceLeave)},
 		{path: "/v1/agent/reload", audience: users, local: true, methods: put("", agentWrite, a.agentReload)},
-		{path: "/v1/agent/maintenance", audience: users, local: true, methods: put("enable reason", localNodeWrite, a.agentMaintenance)},
+		{path: "/v1/agent/maintenance", audience: users, local: true,
+			methods: put("enable reason", localNodeWrite, a.agentMaintenance)},
 	}
 }
 
@@ -131,7 +136,8 @@ func (a *API) setMaintenance(c *call, service, subject string) (any, error) {
 func (a *API) agentLogRoutes() []route {
 	return []route{
 		{path: "/v1/agent/host", audience: users, local: true, methods: get("", operatorRead, a.agentHost)},
-		{path: "/v1/agent/monitor", audience: users, local: true, methods: get("loglevel logjson recent", agentRead, a.agentMonitor)},
+		{path: "/v1/agent/monitor", audience: users, local: true,
+			methods: get("loglevel logjson recent", agentRead, a.agentMonitor)},
 	}
 }
 

@@ -16,11 +16,14 @@ import (
 // agentServiceRoutes returns the routes for the services registered with this agent.
 func (a *API) agentServiceRoutes() []route {
 	return []route{
-		{path: "/v1/agent/services", audience: users, local: true, methods: get("filter", perServiceRead, a.agentServices)},
-		{path: "/v1/agent/service/", audience: users, local: true, methods: get("hash", localServiceRead, a.agentService)},
+		{path: "/v1/agent/services", audience: users, local: true,
+			methods: get("filter", perServiceRead, a.agentServices)},
+		{path: "/v1/agent/service/", audience: users, local: true,
+			methods: get("hash", localServiceRead, a.agentService)},
 		{path: "/v1/agent/service/register", audience: users, local: true,
 			methods: put("replace-existing-checks", newServiceWrite, a.agentServiceRegister)},
-		{path: "/v1/agent/service/deregister/", audience: users, local: true, putDeletes: true, missing: noServiceID, methods: put("", localServiceWrite, a.agentServiceDeregister)},
+		{path: "/v1/agent/service/deregister/", audience: users, local: true, putDeletes: true, missing: noServiceID,
+			methods: put("", localServiceWrite, a.agentServiceDeregister)},
 		{path: "/v1/agent/service/maintenance/", audience: users, local: true, missing: noServiceID,
 			methods: put("enable reason", localServiceWrite, a.agentServiceMaintenance)},
 	}
@@ -53,7 +56,8 @@ func (a *API) agentService(c *call) (any, error) {
 		})
 		err = cmp.Or(waitErr, a.checkPermission(c, nil), err)
 	}
-	if err = cmp.Or(err, c.caller.Require(acl.Service.Read(service.Service))); err != nil { // the service may have changed since the router's check
+	if err = cmp.Or(err, c.caller.Require(acl.Service.Read(service.Service))); err != nil {
+		// the service may have changed since the router's check
 		return nil, err
 	}
 	c.w.Header().Set("X-Consul-Contenthash", service.ContentHash)
@@ -65,7 +69,8 @@ func (a *API) agentService(c *call) (any, error) {
 func (a *API) findAgentService(list []*catalog.Service, id string) (AgentService, error) {
 	i := slices.IndexFunc(list, func(s *catalog.Service) bool { return s.ID == id })
 	if i < 0 {
-		return AgentService{}, NotFoundf("unknown service ID: %s. Ensure that the service ID is passed, not the service name.", id)
+		return AgentService{},
+			NotFoundf("unknown service ID: %s. Ensure that the service ID is passed, not the service name.", id)
 	}
 	service := toAgentService(list[i], a.cfg.Datacenter)
 	b, err := json.Marshal(service)
@@ -94,7 +99,8 @@ func (a *API) agentServiceDeregister(c *call) (any, error) {
 	// reauthorize fails for an unknown ID, but the ID may belong to a persisted service
 	// file that the agent cannot read. A caller with write permission on the node may
 	// delete that file.
-	if err := a.reauthorize(c, "service"); err != nil && (acl.IsForbidden(err) || !c.caller.May(acl.Node.Write(a.cfg.Access.Node))) {
+	if err := a.reauthorize(c, "service"); err != nil &&
+		(acl.IsForbidden(err) || !c.caller.May(acl.Node.Write(a.cfg.Access.Node))) {
 		return nil, err
 	}
 	return nil, a.cfg.Agent.DeregisterService(c.r.Context(), c.pathArg)
@@ -110,13 +116,20 @@ func (a *API) agentServiceMaintenance(c *call) (any, error) {
 // agentCheckRoutes returns the routes for the checks registered with this agent.
 func (a *API) agentCheckRoutes() []route {
 	return []route{
-		{path: "/v1/agent/checks", audience: users, local: true, methods: get("filter", perLocalCheckRead, a.agentChecks)},
-		{path: "/v1/agent/check/register", audience: users, local: true, methods: put("", newCheckWrite, a.agentCheckRegister)},
-		{path: "/v1/agent/check/deregister/", audience: users, local: true, putDeletes: true, missing: noCheckID, methods: put("", localCheckWrite, a.agentCheckDeregister)},
-		{path: "/v1/agent/check/pass/", audience: users, local: true, missing: noCheckID, methods: put("note", localCheckWrite, a.agentCheckSetStatus(catalog.Passing))},
-		{path: "/v1/agent/check/warn/", audience: users, local: true, missing: noCheckID, methods: put("note", localCheckWrite, a.agentCheckSetStatus(catalog.Warning))},
-		{path: "/v1/agent/check/fail/", audience: users, local: true, missing: noCheckID, methods: put("note", localCheckWrite, a.agentCheckSetStatus(catalog.Critical))},
-		{path: "/v1/agent/check/update/", audience: users, local: true, missing: noCheckID, methods: put("", localCheckWrite, a.agentCheckUpdate)},
+		{path: "/v1/agent/checks", audience: users, local: true,
+			methods: get("filter", perLocalCheckRead, a.agentChecks)},
+		{path: "/v1/agent/check/register", audience: users, local: true,
+			methods: put("", newCheckWrite, a.agentCheckRegister)},
+		{path: "/v1/agent/check/deregister/", audience: users, local: true, putDeletes: true,
+			missing: noCheckID, methods: put("", localCheckWrite, a.agentCheckDeregister)},
+		{path: "/v1/agent/check/pass/", audience: users, local: true, missing: noCheckID,
+			methods: put("note", localCheckWrite, a.agentCheckSetStatus(catalog.Passing))},
+		{path: "/v1/agent/check/warn/", audience: users, local: true, missing: noCheckID,
+			methods: put("note", localCheckWrite, a.agentCheckSetStatus(catalog.Warning))},
+		{path: "/v1/agent/check/fail/", audience: users, local: true, missing: noCheckID,
+			methods: put("note", localCheckWrite, a.agentCheckSetStatus(catalog.Critical))},
+		{path: "/v1/agent/check/update/", audience: users, local: true, missing: noCheckID,
+			methods: put("", localCheckWrite, a.agentCheckUpdate)},
 	}
 }
 
@@ -204,8 +217,10 @@ type ServiceHealth struct {
 // local service in the HTTP status code.
 func (a *API) agentHealthRoutes() []route {
 	return []route{
-		{path: "/v1/agent/health/service/id/", audience: users, local: true, methods: get("format", localServiceRead, a.agentHealthByID)},
-		{path: "/v1/agent/health/service/name/", audience: users, local: true, methods: get("format", serviceRead, a.agentHealthByName)},
+		{path: "/v1/agent/health/service/id/", audience: users, local: true,
+			methods: get("format", localServiceRead, a.agentHealthByID)},
+		{path: "/v1/agent/health/service/name/", audience: users, local: true,
+			methods: get("format", serviceRead, a.agentHealthByName)},
 	}
 }
 
@@ -265,7 +280,10 @@ func (a *API) serviceHealth(s *catalog.Service, canRead func(*catalog.Check) boo
 	for _, c := range checks {
 		worst = max(worst, healthRank(c))
 	}
-	return ServiceHealth{healthStatuses[worst].name, toAgentService(s, a.cfg.Datacenter), mapSlice(filterSlice(checks, canRead), toAPICheck)}, worst
+	return ServiceHealth{
+		healthStatuses[worst].name, toAgentService(s, a.cfg.Datacenter),
+		mapSlice(filterSlice(checks, canRead), toAPICheck),
+	}, worst
 }
 
 // healthRank returns the index of a check's status in healthStatuses.

@@ -141,9 +141,12 @@ func New(cfg Config) *API {
 	}
 	a := &API{cfg: cfg, sizes: sizes.From(cfg.Context)}
 	a.SetRates(cfg.Rates)
-	a.router = newRouter(a.statusRoutes(), a.kvRoutes(), a.sessionRoutes(), a.txnRoutes(), a.catalogRoutes(), a.overviewRoutes(), a.healthRoutes(), a.queryRoutes(),
-		a.agentRoutes(), a.diagnosisRoutes(), a.agentLogRoutes(), a.eventRoutes(), a.agentServiceRoutes(), a.agentCheckRoutes(),
-		a.agentHealthRoutes(), a.operatorRoutes(), a.autopilotRoutes(), a.keyringRoutes(), a.coordinateRoutes(), a.snapshotRoutes(), a.historyRoutes(), a.aclRoutes())
+	a.router = newRouter(a.statusRoutes(), a.kvRoutes(), a.sessionRoutes(), a.txnRoutes(),
+		a.catalogRoutes(), a.overviewRoutes(), a.healthRoutes(), a.queryRoutes(),
+		a.agentRoutes(), a.diagnosisRoutes(), a.agentLogRoutes(), a.eventRoutes(),
+		a.agentServiceRoutes(), a.agentCheckRoutes(),
+		a.agentHealthRoutes(), a.operatorRoutes(), a.autopilotRoutes(), a.keyringRoutes(),
+		a.coordinateRoutes(), a.snapshotRoutes(), a.historyRoutes(), a.aclRoutes())
 	for _, r := range a.router.all {
 		if cfg.Store != nil && !r.local {
 			r.reads, r.writes, r.background = pace.NewLane(), pace.NewLane(), pace.NewLane()

@@ -73,8 +73,9 @@ func (a *API) autopilotHealth(c *call) (any, error) {
 	for _, s := range h.Servers {
 		out.Servers = append(out.Servers, ServerHealth{
 			ID: string(s.ID), Name: s.Name, Address: s.Address, SerfStatus: s.Gossip, Version: s.Version,
-			Leader: s.Leader, LastContact: Duration(s.LastContact), LastTerm: uint64(s.LastTerm), LastIndex: uint64(s.LastIndex),
-			Healthy: s.Healthy, Voter: s.Voter, StableSince: a.timeAgo(s.StableFor),
+			Leader: s.Leader, LastContact: Duration(s.LastContact), LastTerm: uint64(s.LastTerm),
+			LastIndex: uint64(s.LastIndex),
+			Healthy:   s.Healthy, Voter: s.Voter, StableSince: a.timeAgo(s.StableFor),
 		})
 	}
 	if !out.Healthy {
@@ -105,7 +106,8 @@ func (a *API) autopilotState(c *call) (any, error) {
 		out.Servers[id] = AutopilotServer{
 			ID: id, Name: s.Name, Address: s.Address, NodeStatus: s.Gossip, Version: s.Version,
 			LastContact: Duration(s.LastContact), LastTerm: uint64(s.LastTerm), LastIndex: uint64(s.LastIndex),
-			Healthy: s.Healthy, StableSince: a.timeAgo(s.StableFor), Status: status, Meta: map[string]string{}, NodeType: "voter",
+			Healthy: s.Healthy, StableSince: a.timeAgo(s.StableFor), Status: status,
+			Meta: map[string]string{}, NodeType: "voter",
 		}
 	}
 	return out, nil

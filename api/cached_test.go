@@ -112,7 +112,8 @@ func TestCacheRefreshesInBackground(t *testing.T) {
 		if c.requests.Load() != before {
 			t.Error("cache hit sent a request to the server")
 		}
-		if first.Body.String() != again.Body.String() || first.Header().Get("X-Consul-Index") != "11" || again.Header().Get("X-Consul-Index") != "11" {
+		if first.Body.String() != again.Body.String() || first.Header().Get("X-Consul-Index") != "11" ||
+			again.Header().Get("X-Consul-Index") != "11" {
 			t.Errorf("miss: %v %s\nhit: %v %s\nwant equal bodies at index 11", first.Header(), first.Body, again.Header(), again.Body)
 		}
 		c.register(`{"Node":"n1","Address":"10.0.0.1","Service":{"Service":"web","Port":81}}`)
@@ -235,7 +236,8 @@ func TestCachedResponseAgesAndIsPromptWhileServersHang(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		c.get(cachedWeb, "", "HIT", "5")
 		start := time.Now()
-		if w := c.get(cachedWeb, "max-age=1, stale-if-error=600", "HIT", "5"); w.Code != http.StatusOK || time.Since(start) != 250*time.Millisecond {
+		if w := c.get(cachedWeb, "max-age=1, stale-if-error=600", "HIT", "5"); w.Code != http.StatusOK ||
+			time.Since(start) != 250*time.Millisecond {
 			t.Errorf("got %d after %v, want 200 after 250ms", w.Code, time.Since(start))
 		}
 		c.serverHung.Store(false)

@@ -56,14 +56,16 @@ func (a *API) readCached(c *call) (any, error) {
 		resp, gaveUp, err := a.revalidate(c.r.Context(), key, r, e, directives)
 		switch {
 		case errors.Is(err, inprocess.ErrTooLarge):
-			return nil, tooLargef("Response is too large to cache (limit %d bytes): retry without ?cached", maxCachedBody)
+			return nil, tooLargef("Response is too large to cache (limit %d bytes): retry without ?cached",
+				maxCachedBody)
 		case err == nil && isCacheable(resp):
 			if e, _ = a.cache.Put(key, cacheResult(key, resp), sent, a.watchFor(key, r)); !e.Watched {
 				return a.bypassCache(c, r, e.Value)
 			}
 		case gaveUp:
 			hit = true
-		case (err != nil || resp.Status >= http.StatusInternalServerError) && e.Watched && a.entryAge(e) <= directives.staleIfError:
+		case (err != nil || resp.Status >= http.StatusInternalServerError) && e.Watched &&
+			a.entryAge(e) <= directives.staleIfError:
 			hit = true
 		case err != nil:
 			c.w.Header().Set("X-Cache", "MISS")
@@ -130,7 +132,8 @@ func (a *API) bypassCache(c *call, r *http.Request, resp *inprocess.Response) (_
 	if minIndex := c.params.number("index"); minIndex > 0 && resp.Index() <= minIndex {
 		c.waited = true
 		ctx := progress.UntilHangup(c.w, c.r)
-		resp, err = a.fetch(ctx, asBlockingQuery(r, minIndex, min(cmp.Or(c.params.duration("wait"), cache.Wait), cache.Wait)))
+		resp, err = a.fetch(ctx, asBlockingQuery(r, minIndex,
+			min(cmp.Or(c.params.duration("wait"), cache.Wait), cache.Wait)))
 		if ctx.Err() != nil { // the client may still be waiting for a response
 			resp, err = a.fetch(c.r.Context(), r)
 		}
@@ -188,7 +191,10 @@ func (c *call) cacheKey() (key string, r *http.Request) {
 	r = &http.Request{Method: http.MethodGet, URL: &url, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
 		Host: c.r.Host, Header: http.Header{}, Body: http.NoBody}
 	key = url.Path + "?" + url.RawQuery
-	for _, name := range []string{"X-Consul-Token", "Authorization", "X-Consul-Namespace", "X-Consul-Partition", header.FromDatacenter, header.Translate} {
+	for _, name := range []string{
+		"X-Consul-Token", "Authorization", "X-Consul-Namespace", "X-Consul-Partition", header.FromDatacenter,
+		header.Translate,
+	} {
 		if values := c.r.Header.Values(name); len(values) > 0 {
 			r.Header[name] = values
 			key += "\n" + name + ": " + strings.Join(values, ", ")
@@ -251,7 +257,8 @@ type (
 func (a *API) fetch(ctx context.Context, r *http.Request) (*inprocess.Response, error) {
 	resp, err := inprocess.Do(ctx, http.HandlerFunc(a.serveUncached), r.Clone(ctx), maxCachedBody)
 	// Config.Forward may be any handler, including one that does not abort when a server fails.
-	if err == nil && isCacheable(resp) && resp.Header.Get("Content-Type") == "application/json" && !json.Valid(resp.Body) {
+	if err == nil && isCacheable(resp) && resp.Header.Get("Content-Type") == "application/json" &&
+		!json.Valid(resp.Body) {
 		return nil, inprocess.ErrIncomplete
 	}
 	return resp, err

@@ -77,7 +77,8 @@ const maxWarnings = 4
 func (c *call) warn(texts ...string) {
 	for _, text := range texts {
 		warning := warningHeader(text)
-		if existing := c.w.Header().Values("Warning"); len(existing) < maxWarnings && !slices.Contains(existing, warning) {
+		if existing := c.w.Header().Values("Warning"); len(existing) < maxWarnings &&
+			!slices.Contains(existing, warning) {
 			c.w.Header().Add("Warning", warning)
 		}
 	}

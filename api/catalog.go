@@ -15,13 +15,20 @@ import (
 func (a *API) catalogRoutes() []route {
 	return []route{
 		{path: "/v1/catalog/register", audience: anyone, methods: put("", registerWrite, a.catalogRegister)},
-		{path: "/v1/catalog/deregister", audience: anyone, putDeletes: true, methods: put("", deregisterWrite, a.catalogDeregister)},
-		{path: "/v1/catalog/datacenters", audience: users | agents, global: true, methods: get("", public, a.catalogDatacenters)},
-		{path: "/v1/catalog/nodes", audience: anyone, methods: get("filter near node-meta", perNodeRead, a.catalogNodes)},
-		{path: "/v1/catalog/services", audience: anyone, methods: get("filter node-meta", perServiceRead, a.catalogServices)},
-		{path: "/v1/catalog/service/", audience: anyone, missing: noServiceName, methods: get("filter merge-central-config near node-meta tag", perInstanceRead, a.catalogService)},
-		{path: "/v1/catalog/node/", audience: anyone, missing: noNodeAtEnd, methods: get("filter", perInstanceRead, a.catalogNode)},
-		{path: "/v1/catalog/node-services/", audience: anyone, missing: noNodeAtEnd, methods: get("filter merge-central-config", perInstanceRead, a.catalogNodeServices)},
+		{path: "/v1/catalog/deregister", audience: anyone, putDeletes: true,
+			methods: put("", deregisterWrite, a.catalogDeregister)},
+		{path: "/v1/catalog/datacenters", audience: users | agents, global: true,
+			methods: get("", public, a.catalogDatacenters)},
+		{path: "/v1/catalog/nodes", audience: anyone,
+			methods: get("filter near node-meta", perNodeRead, a.catalogNodes)},
+		{path: "/v1/catalog/services", audience: anyone,
+			methods: get("filter node-meta", perServiceRead, a.catalogServices)},
+		{path: "/v1/catalog/service/", audience: anyone, missing: noServiceName,
+			methods: get("filter merge-central-config near node-meta tag", perInstanceRead, a.catalogService)},
+		{path: "/v1/catalog/node/", audience: anyone, missing: noNodeAtEnd,
+			methods: get("filter", perInstanceRead, a.catalogNode)},
+		{path: "/v1/catalog/node-services/", audience: anyone, missing: noNodeAtEnd,
+			methods: get("filter merge-central-config", perInstanceRead, a.catalogNodeServices)},
 	}
 }
 
@@ -57,7 +64,8 @@ func (a *API) catalogRegister(c *call) (any, error) {
 // 7513).
 func (a *API) warnIfAgentOwned(c *call, node, consequence string) {
 	if h := a.cfg.Store.View().Catalog.Check(node, catalog.SerfHealth); h != nil && h.Status == catalog.Passing {
-		c.warn("the agent on node " + node + " owns its services and checks: " + consequence + "; use that agent's /v1/agent/ endpoints instead")
+		c.warn("the agent on node " + node + " owns its services and checks: " + consequence +
+			"; use that agent's /v1/agent/ endpoints instead")
 	}
 }
 
@@ -90,7 +98,9 @@ func (a *API) catalogNodes(c *call) (any, error) {
 	meta := c.params.nodeMeta()
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		nodes, index := v.Catalog.NodesWithMeta(ifAllVisible(c, meta, acl.AllNodes), w)
-		nodes = filterSlice(filterByACL(c, nodes, c.caller.MayReadNode), func(n *catalog.Node) bool { return n.HasMeta(meta) && matches(n) })
+		nodes = filterSlice(filterByACL(c, nodes, c.caller.MayReadNode), func(n *catalog.Node) bool {
+			return n.HasMeta(meta) && matches(n)
+		})
 		nodes = sortNear(c, v, nodes, func(n *catalog.Node) string { return n.Node })
 		return mapSlice(nodes, toAPINode), index
 	})
@@ -108,7 +118,9 @@ func (a *API) catalogServices(c *call) (any, error) {
 		return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 			list, index := v.Catalog.InstancesWithMeta(ifAllVisible(c, meta, acl.AllNodes, acl.AllServices), w)
 			list = filterByACL(c, list, c.caller.MayReadInstance) // a filter can select on node fields
-			return tagsByName(filterSlice(list, func(i catalog.Instance) bool { return i.Node.HasMeta(meta) && matches(i) })), index
+			return tagsByName(filterSlice(list, func(i catalog.Instance) bool {
+				return i.Node.HasMeta(meta) && matches(i)
+			})), index
 		})
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {

@@ -12,9 +12,11 @@ import (
 // coordinateRoutes returns the routes for network coordinates.
 func (a *API) coordinateRoutes() []route {
 	return []route{
-		{path: "/v1/coordinate/datacenters", audience: users | agents, global: true, methods: get("", public, a.coordinateDatacenters)},
+		{path: "/v1/coordinate/datacenters", audience: users | agents, global: true,
+			methods: get("", public, a.coordinateDatacenters)},
 		{path: "/v1/coordinate/nodes", audience: anyone, methods: get("segment", perNodeRead, a.coordinateNodes)},
-		{path: "/v1/coordinate/node/", audience: anyone, missing: noNode, methods: get("segment", nodeRead, a.coordinateNode)},
+		{path: "/v1/coordinate/node/", audience: anyone, missing: noNode,
+			methods: get("segment", nodeRead, a.coordinateNode)},
 		{path: "/v1/coordinate/update", audience: anyone, methods: put("", nodeWrite, a.coordinateUpdate)},
 	}
 }
@@ -114,11 +116,13 @@ func (a *API) coordinateUpdate(c *call) (any, error) {
 		return nil, err
 	}
 	if len(vec) != coordinate.Dimensions {
-		return nil, Invalidf("Incompatible coordinate: Vec has %d dimensions, must have %d", len(vec), coordinate.Dimensions)
+		return nil, Invalidf("Incompatible coordinate: Vec has %d dimensions, must have %d",
+			len(vec), coordinate.Dimensions)
 	}
 	copy(coord.Vec[:], vec)
 	if !coord.Valid() {
-		return nil, Invalidf("Invalid coordinate: Error must be between 0 and %v, Height must not be negative, and no component may exceed 100 s", coordinate.ErrorMax)
+		return nil, Invalidf("Invalid coordinate: Error must be between 0 and %v, Height must not be negative, and no component may exceed 100 s",
+			coordinate.ErrorMax)
 	}
 	_, err := a.write(c, state.CatalogCommand(catalog.Command{
 		Op: catalog.OpUpdateCoordinates, Coordinates: []catalog.Coordinate{{Node: body.Node, Coord: coord}},

@@ -119,11 +119,14 @@ var (
 
 // costlyPatterns are short regular expressions with large programs.
 var costlyPatterns = []string{
-	"(" + strings.Repeat("a", 100) + "){1000}", "(" + strings.Repeat("a", 3000) + "){1000}", strings.Repeat(`\pL`, 2000), strings.Repeat("(a?)", 2000),
+	"(" + strings.Repeat("a", 100) + "){1000}", "(" + strings.Repeat("a", 3000) + "){1000}",
+	strings.Repeat(`\pL`, 2000), strings.Repeat("(a?)", 2000),
 }
 
 // costlyNames holds long ends of paths.
-var costlyNames = []string{strings.Repeat("/", 60_000), strings.Repeat("a//", 20_000), strings.Repeat("a/", 30_000), strings.Repeat("%7f", 20_000)}
+var costlyNames = []string{
+	strings.Repeat("/", 60_000), strings.Repeat("a//", 20_000), strings.Repeat("a/", 30_000), strings.Repeat("%7f", 20_000),
+}
 
 // manyNames holds query strings with many unknown parameters.
 var manyNames = []string{strings.ReplaceAll(repeat(9000, "abc#"), ",", "&"), strings.ReplaceAll(repeat(1024, "abcde#"), ",", "&")}
@@ -201,7 +204,9 @@ func TestEmptyResponsesFromLargeStateAreCheap(t *testing.T) {
 		}
 	}
 	withoutACLs := api.New(api.Config{Datacenter: "dc1", Agent: w.agent, Store: w.store})
-	for path, service := range map[string]string{"catalog/service/a": "Service", "catalog/services": "Service", "health/service/a": "Service."} {
+	for path, service := range map[string]string{
+		"catalog/service/a": "Service", "catalog/services": "Service", "health/service/a": "Service.",
+	} {
 		for _, term := range []string{"%sID==z9", "z in %sTags", "%sMeta.a==z", "%sTaggedAddresses.wan.Port==1", "any %sTags as t{t==z}"} {
 			expr := strings.ReplaceAll(repeat(50, fmt.Sprintf(term, service)), ",", " or ")
 			if rec := sendAnonymously(t, withoutACLs, "GET", "/v1/"+path+"?filter="+url.QueryEscape(expr), ""); rec.Code != 200 {
@@ -214,7 +219,8 @@ func TestEmptyResponsesFromLargeStateAreCheap(t *testing.T) {
 func TestLongURLsAreCheap(t *testing.T) {
 	w := newWorld()
 	tags := repeat(catalog.MaxTags, `"`+strings.Repeat("${name.full}", 40)+`"`)
-	if rec := w.send("", `POST query {"Template":{"Type":"name_prefix_match"},"Service":{"Service":"a","Tags":[`+tags+`]}}`); rec.Code != 200 {
+	if rec := w.send("", `POST query {"Template":{"Type":"name_prefix_match"},"Service":{"Service":"a","Tags":[`+
+		tags+`]}}`); rec.Code != 200 {
 		t.Fatal(rec.Code, rec.Body)
 	}
 	for _, query := range manyNames {
@@ -240,8 +246,10 @@ func FuzzBodyCost(f *testing.F) {
 		{0, `{"Name":"a",`, `"Checks":[` + repeat(100, "null") + `]`, `}`, 2000}, {0, `{"Name":"a","Proxy":{`, `"#":{}`, `}}`, 100_000},
 		{1, `{"Name":"a","Header":{`, `"#":[` + repeat(60, `""`) + `]`, `}}`, 4096},
 		{2, `{"Node":"n","Address":"a","Checks":[`, `{"Name":"#","Definition":{` + repeat(100, `"a":0`) + `}}`, `]}`, 1024},
-		{2, `{"Node":"n","Address":"a","Service":{"Service":"s","TaggedAddresses":{`, `"#":{"Address":"` + strings.Repeat("a", 200) + `"}`, `}}}`, 4096},
-		{2, `{"Node":"n","Address":"a","NodeMeta":{`, `"#\n":""`, `}}`, 4096}, {2, `{"Node":"n","Address":"a","Checks":[`, `{"Name":"#","Status":"x"}`, `]}`, 4096},
+		{2, `{"Node":"n","Address":"a","Service":{"Service":"s","TaggedAddresses":{`,
+			`"#":{"Address":"` + strings.Repeat("a", 200) + `"}`, `}}}`, 4096},
+		{2, `{"Node":"n","Address":"a","NodeMeta":{`, `"#\n":""`, `}}`, 4096}, {2, `{"Node":"n","Address":"a","Checks":[`,
+			`{"Name":"#","Status":"x"}`, `]}`, 4096},
 		{3, `[`, `0`, `]`, 250_000}, {3, `[{"KV":{"Verb":"set","Key":"a","Value":[`, `1`, `]}}]`, 250_000},
 		{4, `{"ServiceChecks":[`, `{"#":0}`, `]}`, 4096}, {5, `{"Service":{"Service":"a","Failover":{"Targets":[`, `{}`, `]}}}`, 4096},
 		{5, `{"Service":{"Service":"a"},"Template":{"Type":"name_prefix_match","Regexp":"(`, `a`, `){1000}"}}`, 400},
@@ -260,16 +268,19 @@ func FuzzBodyCost(f *testing.F) {
 }
 
 func TestLargestHealthyRequestsAreAccepted(t *testing.T) {
-	service := `{"ID":"s","Service":"s","Tags":[` + repeat(catalog.MaxTags, `"t#"`) + `],"Meta":{` + repeat(catalog.MaxMeta, `"k#":"v"`) + `}}`
+	service := `{"ID":"s","Service":"s","Tags":[` + repeat(catalog.MaxTags, `"t#"`) + `],"Meta":{` +
+		repeat(catalog.MaxMeta, `"k#":"v"`) + `}}`
 	check := `{"Name":"c#","HTTP":"http://10.0.0.1/#","Header":{"A":["b"]},"Interval":"10s","Timeout":"1s"}`
 	names := strings.ReplaceAll(repeat(700, "web-#"), ",", "|")
 	w := newWorld()
 	for _, request := range []string{
 		`PUT agent/service/register {"Name":"a","Checks":[` + repeat(apitypes.MaxElements, check) + `]}`,
-		`PUT catalog/register {"Node":"n","Address":"a","Checks":[` + repeat(catalog.MaxChecks, `{"Name":"c#","Definition":`+check+`}`) + `]}`,
+		`PUT catalog/register {"Node":"n","Address":"a","Checks":[` +
+			repeat(catalog.MaxChecks, `{"Name":"c#","Definition":`+check+`}`) + `]}`,
 		`PUT txn [` + repeat(state.MaxOperations, `{"Service":{"Verb":"set","Node":"n","Service":`+service+`}}`) + `]`,
 		`PUT txn [{"KV":{"Verb":"set","Key":"a","Value":[` + repeat(100_000, "255") + `]}}]`,
-		`PUT agent/service/register {"Name":"a","Proxy":{"Upstreams":[` + repeat(1000, `{"DestinationName":"d#","Config":{"a":{"b":[1]}}}`) + `]}}`,
+		`PUT agent/service/register {"Name":"a","Proxy":{"Upstreams":[` +
+			repeat(1000, `{"DestinationName":"d#","Config":{"a":{"b":[1]}}}`) + `]}}`,
 		`GET health/service/s?` + strings.ReplaceAll(repeat(catalog.MaxTags, "tag=t#"), ",", "&"),
 		`GET catalog/nodes?filter=` + url.QueryEscape("Node matches `(?i)^("+names+")$`"),
 		`GET catalog/nodes?filter=` + url.QueryEscape(strings.ReplaceAll(repeat(200, "Node matches `^(web|db)-#-[0-9]+$`"), ",", " or ")),

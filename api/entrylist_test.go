@@ -43,7 +43,9 @@ func TestEntryListMatchesEncodingJSON(t *testing.T) {
 }
 
 func TestKeysMatchEncodingJSON(t *testing.T) {
-	full := &kv.Entry{LockIndex: 1, Key: "<é>\"", Flags: math.MaxUint64, Value: []byte("\xff\xfe"), Session: "s", CreateIndex: 2, ModifyIndex: 3}
+	full := &kv.Entry{
+		LockIndex: 1, Key: "<é>\"", Flags: math.MaxUint64, Value: []byte("\xff\xfe"), Session: "s", CreateIndex: 2, ModifyIndex: 3,
+	}
 	for _, list := range [][]*kv.Entry{{}, {{}}, {full, {Value: []byte{}}}} {
 		want, _ := json.Marshal(list)
 		if got := appendKeys(nil, list, nil); string(got) != string(want) {

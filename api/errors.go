@@ -64,7 +64,9 @@ func statusOf(err error) int {
 }
 
 // errTooManyWaiting rejects a blocking query that would exceed Config.MaxWaiting.
-var errTooManyWaiting = &Error{http.StatusTooManyRequests, "Too many blocking queries are waiting on this agent, try again later"}
+var errTooManyWaiting = &Error{
+	http.StatusTooManyRequests, "Too many blocking queries are waiting on this agent, try again later",
+}
 
 // errNoPathToDatacenter is returned for an unknown ?dc=. Its status is 500, as in
 // Consul.

@@ -26,8 +26,10 @@ type Events interface {
 // eventRoutes returns the routes for user events. Every agent serves them locally.
 func (a *API) eventRoutes() []route {
 	return []route{
-		{path: "/v1/event/fire/", audience: anyone, local: true, crossDC: true, missing: noEvent, methods: put("node service tag", eventWrite, a.eventFire)},
-		{path: "/v1/event/list", audience: users, local: true, methods: get("name node service tag", perEventRead, a.eventList)},
+		{path: "/v1/event/fire/", audience: anyone, local: true, crossDC: true, missing: noEvent,
+			methods: put("node service tag", eventWrite, a.eventFire)},
+		{path: "/v1/event/list", audience: users, local: true,
+			methods: get("name node service tag", perEventRead, a.eventList)},
 	}
 }
 
@@ -42,7 +44,9 @@ func (a *API) eventFire(c *call) (any, error) {
 	if e.TagFilter != "" && e.ServiceFilter == "" {
 		return nil, Invalidf("Cannot provide tag filter without service filter")
 	}
-	for _, f := range []struct{ name, value string }{{"node", e.NodeFilter}, {"service", e.ServiceFilter}, {"tag", e.TagFilter}} {
+	for _, f := range []struct{ name, value string }{
+		{"node", e.NodeFilter}, {"service", e.ServiceFilter}, {"tag", e.TagFilter},
+	} {
 		if _, err := pattern.Compile(f.value); err != nil {
 			return nil, Invalidf("Invalid %s filter: %v", f.name, err)
 		}

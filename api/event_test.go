@@ -53,7 +53,8 @@ func TestEventListBlocksUntilMatchingEvent(t *testing.T) {
 		}
 		agent.Fire(t.Context(), api.UserEvent{Name: "a"})
 		if !isDone(done) || w.Header().Get("X-Consul-Index") == index {
-			t.Errorf("after a matching event: done = %v, index = %s; want true and a new index", isDone(done), w.Header().Get("X-Consul-Index"))
+			t.Errorf("after a matching event: done = %v, index = %s; want true and a new index",
+				isDone(done), w.Header().Get("X-Consul-Index"))
 		}
 		startTime := time.Now()
 		w, done = get("wait=10s&index=" + w.Header().Get("X-Consul-Index"))

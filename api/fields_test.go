@@ -248,7 +248,9 @@ func randomInstance(r *rand.Rand) catalog.Instance {
 		Service: &catalog.Service{
 			ID: text(), Kind: text(), Tags: texts(), Meta: randomMap(r, text), Port: r.IntN(3),
 			Weights: catalog.Weights{Passing: r.IntN(3)}, EnableTagOverride: r.IntN(2) == 0,
-			TaggedAddresses: randomMap(r, func() catalog.ServiceAddress { return catalog.ServiceAddress{Address: text(), Port: r.IntN(3)} }),
+			TaggedAddresses: randomMap(r, func() catalog.ServiceAddress {
+				return catalog.ServiceAddress{Address: text(), Port: r.IntN(3)}
+			}),
 		},
 	}
 	for range r.IntN(3) {
@@ -315,7 +317,8 @@ func TestFlatAndNestedFiltersAgree(t *testing.T) {
 			t.Fatalf("%s: %v", toFlatNames.Replace(f.source()), err)
 		}
 		if nested(i) != flatFilter(new(toCatalogService(i))) {
-			t.Fatalf("filter %s = %v, but %s = %v", f.source(), nested(i), toFlatNames.Replace(f.source()), flatFilter(new(toCatalogService(i))))
+			t.Fatalf("filter %s = %v, but %s = %v",
+				f.source(), nested(i), toFlatNames.Replace(f.source()), flatFilter(new(toCatalogService(i))))
 		}
 	}
 }

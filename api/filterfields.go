@@ -11,8 +11,9 @@ var (
 	nodeFields           = filter.Of[*catalog.Node]("CreateIndex", "ModifyIndex")
 	serviceFields        = filter.Of[*catalog.Service]("CreateIndex", "ModifyIndex")
 	checkFields          = filter.Of[*catalog.Check]("Definition", "CreateIndex", "ModifyIndex")
-	catalogServiceFields = filter.Of[*CatalogService]("ServiceProxy", "ServiceConnect", "ServiceSocketPath", "ServiceLocality", "CreateIndex", "ModifyIndex")
-	memberFields         = filter.Of[Member]()
+	catalogServiceFields = filter.Of[*CatalogService]("ServiceProxy", "ServiceConnect",
+		"ServiceSocketPath", "ServiceLocality", "CreateIndex", "ModifyIndex")
+	memberFields = filter.Of[Member]()
 )
 
 // Reflection would copy a map of structs for each term of a filter.
@@ -22,7 +23,9 @@ func init() {
 		"Address": filter.Text(func(a address) string { return a.Address }),
 		"Port":    filter.Number(func(a address) int { return a.Port }),
 	})
-	serviceFields["TaggedAddresses"] = filter.Map(func(s *catalog.Service) map[string]address { return s.TaggedAddresses }, fields)
+	serviceFields["TaggedAddresses"] = filter.Map(func(s *catalog.Service) map[string]address {
+		return s.TaggedAddresses
+	}, fields)
 	catalogServiceFields["ServiceTaggedAddresses"] = filter.Map(
 		func(s *CatalogService) map[string]address { return s.ServiceTaggedAddresses }, fields)
 }

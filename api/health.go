@@ -13,10 +13,14 @@ import (
 // services.
 func (a *API) healthRoutes() []route {
 	return []route{
-		{path: "/v1/health/node/", audience: anyone, missing: noNodeAtEnd, methods: get("filter", perInstanceRead, a.healthNode)},
-		{path: "/v1/health/checks/", audience: anyone, missing: noServiceAtEnd, methods: get("filter near node-meta", perInstanceRead, a.healthChecks)},
-		{path: "/v1/health/service/", audience: anyone, missing: noServiceName, methods: get("filter merge-central-config near node-meta passing tag", perInstanceRead, a.healthService)},
-		{path: "/v1/health/state/", audience: anyone, missing: noState, methods: get("filter near node-meta", perInstanceRead, a.healthState)},
+		{path: "/v1/health/node/", audience: anyone, missing: noNodeAtEnd,
+			methods: get("filter", perInstanceRead, a.healthNode)},
+		{path: "/v1/health/checks/", audience: anyone, missing: noServiceAtEnd,
+			methods: get("filter near node-meta", perInstanceRead, a.healthChecks)},
+		{path: "/v1/health/service/", audience: anyone, missing: noServiceName,
+			methods: get("filter merge-central-config near node-meta passing tag", perInstanceRead, a.healthService)},
+		{path: "/v1/health/state/", audience: anyone, missing: noState,
+			methods: get("filter near node-meta", perInstanceRead, a.healthState)},
 	}
 }
 
@@ -69,7 +73,9 @@ func (a *API) readChecks(c *call,
 // also depends on those nodes, so the returned index is at least as high as theirs.
 // When a check is removed, its node no longer contributes to the index, but the index
 // cannot decrease because the removal itself raises the index of the checks.
-func (q query) filterByNodeMeta(v *state.View, checks []*catalog.Check, index uint64, w *radix.Waiter) ([]*catalog.Check, uint64) {
+func (q query) filterByNodeMeta(
+	v *state.View, checks []*catalog.Check, index uint64, w *radix.Waiter,
+) ([]*catalog.Check, uint64) {
 	meta := q.nodeMeta()
 	checks = filterSlice(checks, func(check *catalog.Check) bool {
 		node, nodeIndex := v.Catalog.Node(check.Node, w)

@@ -16,8 +16,10 @@ import (
 func (a *API) historyRoutes() []route {
 	return []route{
 		{path: "/v1/history/health", audience: anyone, methods: get("limit since", perInstanceRead, a.historyHealth)},
-		{path: "/v1/history/service/", audience: anyone, missing: noServiceName, methods: get("limit since", perInstanceRead, a.historyService)},
-		{path: "/v1/history/node/", audience: anyone, missing: noNodeName, methods: get("limit since", perInstanceRead, a.historyNode)},
+		{path: "/v1/history/service/", audience: anyone, missing: noServiceName,
+			methods: get("limit since", perInstanceRead, a.historyService)},
+		{path: "/v1/history/node/", audience: anyone, missing: noNodeName,
+			methods: get("limit since", perInstanceRead, a.historyNode)},
 		{path: "/v1/history/kv/", audience: anyone, putDeletes: true, methods: []method{
 			{"GET", "limit recurse since", keyHistoryRead, a.historyKeys},
 			{"DELETE", "recurse", historyPurge, a.historyPurge},
@@ -27,7 +29,8 @@ func (a *API) historyRoutes() []route {
 			{"PUT", "", prefixWrite, a.historyTrack},
 			{"DELETE", "", historyUntrack, a.historyUntrack},
 		}},
-		{path: "/v1/history/revert/", audience: anyone, putDeletes: true, methods: put("cas dry-run recurse to", keyDelete, a.historyRevert)},
+		{path: "/v1/history/revert/", audience: anyone, putDeletes: true,
+			methods: put("cas dry-run recurse to", keyDelete, a.historyRevert)},
 	}
 }
 
@@ -83,7 +86,9 @@ func (a *API) historyQuery(c *call) (q state.HistoryQuery, err error) {
 // newestWrites returns the records of the newest q.Limit writes, and reports whether
 // there are older ones. It never splits a write, such as the deletion of a folder. read
 // returns the newest records, up to the limit in its query.
-func newestWrites[R any](q state.HistoryQuery, indexOf func(R) uint64, read func(state.HistoryQuery) []R) (_ []R, more bool) {
+func newestWrites[R any](
+	q state.HistoryQuery, indexOf func(R) uint64, read func(state.HistoryQuery) []R,
+) (_ []R, more bool) {
 	limit := q.Limit
 	for q.Limit++; ; q.Limit *= 8 {
 		records, writes := read(q), 0
@@ -105,15 +110,17 @@ func (a *API) historyHealth(c *call) (any, error) {
 }
 
 func (a *API) historyService(c *call) (any, error) {
-	return a.readHealthHistory(c, acl.Service.Read, func(v *state.View, q state.HistoryQuery, w *radix.Waiter) (state.HealthHistory, uint64) {
-		return v.ServiceHistory(c.pathArg, q, w)
-	})
+	return a.readHealthHistory(c, acl.Service.Read,
+		func(v *state.View, q state.HistoryQuery, w *radix.Waiter) (state.HealthHistory, uint64) {
+			return v.ServiceHistory(c.pathArg, q, w)
+		})
 }
 
 func (a *API) historyNode(c *call) (any, error) {
-	return a.readHealthHistory(c, acl.Node.Read, func(v *state.View, q state.HistoryQuery, w *radix.Waiter) (state.HealthHistory, uint64) {
-		return v.NodeHistory(c.pathArg, q, w)
-	})
+	return a.readHealthHistory(c, acl.Node.Read,
+		func(v *state.View, q state.HistoryQuery, w *radix.Waiter) (state.HealthHistory, uint64) {
+			return v.NodeHistory(c.pathArg, q, w)
+		})
 }
 
 // readHealthHistory serves the events that read returns. If subject is not nil, every
@@ -133,13 +140,17 @@ func (a *API) readHealthHistory(c *call, subject func(name string) acl.Request,
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (_ any, index uint64) {
 		var h state.HealthHistory
-		events, more := newestWrites(q, func(e state.HealthEvent) uint64 { return e.Index }, func(q state.HistoryQuery) []state.HealthEvent {
+		events, more := newestWrites(q, func(e state.HealthEvent) uint64 {
+			return e.Index
+		}, func(q state.HistoryQuery) []state.HealthEvent {
 			h, index = read(v, q, w)
 			return h.Events
 		})
 		return apitypes.HealthHistory{
 			HistoryCoverage: toCoverage(h.Recording, h.Since, h.Truncated, more),
-			Events:          mapSlice(events, func(e state.HealthEvent) apitypes.HealthEvent { return apitypes.HealthEvent(e) }),
+			Events: mapSlice(events, func(e state.HealthEvent) apitypes.HealthEvent {
+				return apitypes.HealthEvent(e)
+			}),
 		}, index
 	})
 }
@@ -147,7 +158,9 @@ func (a *API) readHealthHistory(c *call, subject func(name string) acl.Request,
 func toCoverage(recording bool, since time.Time, truncated []state.Truncation, more bool) apitypes.HistoryCoverage {
 	return apitypes.HistoryCoverage{Recording: recording, Since: knownTime(since), More: more,
 		Truncated: mapSlice(truncated, func(t state.Truncation) apitypes.HistoryTruncation {
-			return apitypes.HistoryTruncation{Subject: t.Subject, Index: t.Index, Time: knownTime(t.Time), Reason: t.Reason}
+			return apitypes.HistoryTruncation{
+				Subject: t.Subject, Index: t.Index, Time: knownTime(t.Time), Reason: t.Reason,
+			}
 		})}
 }
 

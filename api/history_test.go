@@ -22,14 +22,17 @@ func TestHistoryRevealsNoHiddenName(t *testing.T) {
 		w.mustSend(t, "PUT history/tracked/app/"+name, "PUT kv/app/"+name+" 1", "DELETE history/kv/app/"+name, "PUT kv/app/"+name+" 2")
 		for _, node := range []string{"open", "hidden"} {
 			for i := range 110 { // enough to truncate the history
-				w.mustSend(t, fmt.Sprintf(`PUT catalog/register {"Node":%q,"Address":"10.0.0.1","Service":{"Service":%q},"Check":{"Name":%[2]q,"ServiceID":%[2]q,"Status":%q}}`,
-					node, name, []string{"passing", "critical"}[i%2]))
+				w.mustSend(t,
+					fmt.Sprintf(`PUT catalog/register {"Node":%q,"Address":"10.0.0.1","Service":{"Service":%q},"Check":{"Name":%[2]q,"ServiceID":%[2]q,"Status":%q}}`,
+						node, name, []string{"passing", "critical"}[i%2]))
 			}
 		}
 	}
 	w.mustSend(t, "PUT history/tracked/app/")
 	w.grant("own", rulesFor([]string{"key:deny:app/hidden", "node:deny:hidden", "service:deny:hidden"}, -1))
-	for _, request := range []string{"GET history/health", "GET history/service/open", "GET history/node/open", "GET history/tracked", "GET history/kv/app/?recurse"} {
+	for _, request := range []string{
+		"GET history/health", "GET history/service/open", "GET history/node/open", "GET history/tracked", "GET history/kv/app/?recurse",
+	} {
 		if body := w.send("own", request).Body.String(); strings.Contains(body, "hidden") || !strings.Contains(body, "open") {
 			t.Errorf("%s = %.2000s, want only the open names", request, body)
 		}
@@ -40,7 +43,9 @@ func TestHistoryRevealsNoHiddenName(t *testing.T) {
 			t.Errorf("%s = %.2000s, want nothing", request, body)
 		}
 	}
-	for _, request := range []string{"GET history/kv/app/hidden", "GET history/kv/app/hidden?keys", "PUT history/revert/app/?recurse&dry-run&to=20"} {
+	for _, request := range []string{
+		"GET history/kv/app/hidden", "GET history/kv/app/hidden?keys", "PUT history/revert/app/?recurse&dry-run&to=20",
+	} {
 		if rec := w.send("own", request); rec.Code != 403 {
 			t.Errorf("%s = %d %s, want 403", request, rec.Code, rec.Body)
 		}
@@ -109,7 +114,8 @@ func TestRevertYieldsToAConcurrentWrite(t *testing.T) {
 	good := w.store.Put("a", "good")
 	w.store.Put("a", "bad")
 	rec := httptest.NewRecorder()
-	api.New(api.Config{Store: racingStore{w.store}}).ServeHTTP(rec, httptest.NewRequest("PUT", fmt.Sprint("/v1/history/revert/a?to=", good), nil))
+	api.New(api.Config{Store: racingStore{w.store}}).ServeHTTP(rec,
+		httptest.NewRequest("PUT", fmt.Sprint("/v1/history/revert/a?to=", good), nil))
 	if value := w.send("", "GET kv/a?raw").Body.String(); rec.Code != 409 || value != "concurrent" {
 		t.Errorf("revert = %d %s and left %q, want 409 and the concurrent value", rec.Code, rec.Body, value)
 	}

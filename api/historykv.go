@@ -25,7 +25,8 @@ func checkHistoryKey(c *call, isPrefix bool) error {
 		return Invalidf("Missing prefix: to select all keys, end the path with a slash")
 	case !isPrefix:
 		return checkKey(c.pathArg)
-	case c.pathArg != "" && kv.ValidateKey(c.pathArg) != nil && kv.ValidateKey(c.pathArg+"x") != nil: // "a/." is a prefix of "a/.x"
+	case c.pathArg != "" && kv.ValidateKey(c.pathArg) != nil && kv.ValidateKey(c.pathArg+"x") != nil:
+		// "a/." is a prefix of "a/.x"
 		return checkKey(c.pathArg)
 	}
 	return nil
@@ -46,7 +47,9 @@ func (a *API) historyKeys(c *call) (any, error) {
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (_ any, index uint64) {
 		var h state.KeyHistory
-		versions, more := newestWrites(q, func(v state.KeyVersion) uint64 { return v.Index }, func(q state.HistoryQuery) []state.KeyVersion {
+		versions, more := newestWrites(q, func(v state.KeyVersion) uint64 {
+			return v.Index
+		}, func(q state.HistoryQuery) []state.KeyVersion {
 			h, index = v.KeyHistory(c.pathArg, recurse, q, w)
 			return h.Versions
 		})
@@ -66,7 +69,8 @@ func (a *API) historyKeys(c *call) (any, error) {
 func hasVisibleTracking(c *call, v *state.View) bool {
 	tracked, _ := v.TrackedPrefixes(nil)
 	return slices.ContainsFunc(tracked, func(p state.TrackedPrefix) bool {
-		return strings.HasPrefix(c.pathArg, p.Prefix) || strings.HasPrefix(p.Prefix, c.pathArg) && c.canReadKey(p.Prefix)
+		return strings.HasPrefix(c.pathArg, p.Prefix) ||
+			strings.HasPrefix(p.Prefix, c.pathArg) && c.canReadKey(p.Prefix)
 	})
 }
 
@@ -75,7 +79,8 @@ func hasVisibleTracking(c *call, v *state.View) bool {
 func toKeyVersions(v *state.View, versions []state.KeyVersion) []apitypes.KeyVersion {
 	byKey := map[string][]state.KeyVersion{}
 	return mapSlice(versions, func(version state.KeyVersion) apitypes.KeyVersion {
-		out := apitypes.KeyVersion{Key: version.Key, Index: version.Index, Time: knownTime(version.Time), AccessorID: version.AccessorID,
+		out := apitypes.KeyVersion{Key: version.Key, Index: version.Index,
+			Time: knownTime(version.Time), AccessorID: version.AccessorID,
 			Deleted: version.Deleted, KeyContent: apitypes.KeyContent{Flags: version.Flags, Value: version.Value}}
 		all, ok := byKey[version.Key]
 		if !ok {
@@ -99,7 +104,9 @@ func (a *API) historyTracked(c *call) (any, error) {
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		tracked, index := v.TrackedPrefixes(w)
 		tracked = filterByACL(c, tracked, func(p state.TrackedPrefix) bool { return c.canReadKey(p.Prefix) })
-		return mapSlice(tracked, func(p state.TrackedPrefix) apitypes.TrackedPrefix { return apitypes.TrackedPrefix(p) }), index
+		return mapSlice(tracked, func(p state.TrackedPrefix) apitypes.TrackedPrefix {
+			return apitypes.TrackedPrefix(p)
+		}), index
 	})
 }
 
@@ -146,7 +153,11 @@ func (a *API) historyRevert(c *call) (any, error) {
 		return nil, err
 	}
 	r.CAS = v.ClientIndex()
-	result := apitypes.Revert{Index: r.CAS, Changes: mapSlice(changes, func(change state.RevertChange) apitypes.RevertChange { return toRevertChange(v, change) })}
+	result := apitypes.Revert{
+		Index: r.CAS, Changes: mapSlice(changes, func(change state.RevertChange) apitypes.RevertChange {
+			return toRevertChange(v, change)
+		}),
+	}
 	if len(changes) == 0 || c.params.flag("dry-run") {
 		return result, nil
 	}
@@ -177,14 +188,18 @@ func planRevert(v *state.View, r state.Revert) ([]state.RevertChange, error) {
 	case r.CAS != 0 && index > r.CAS: // a backup was restored
 		return nil, revertConflict("")
 	case locked != nil:
-		return nil, &Error{http.StatusConflict, fmt.Sprintf("Nothing was reverted because a session holds the lock on %q: "+
-			"revert the other subfolders or keys one by one, or wait until the lock is released", locked.Key)}
+		return nil, &Error{http.StatusConflict,
+			fmt.Sprintf("Nothing was reverted because a session holds the lock on %q: "+
+				"revert the other subfolders or keys one by one, or wait until the lock is released", locked.Key)}
 	}
 	return changes, nil
 }
 
 func revertConflict(detail string) error {
-	return &Error{http.StatusConflict, "Nothing was reverted because a key has changed in the meantime" + detail + ": review the history and try again"}
+	return &Error{
+		http.StatusConflict, "Nothing was reverted because a key has changed in the meantime" + detail +
+			": review the history and try again",
+	}
 }
 
 func toRevertChange(v *state.View, change state.RevertChange) apitypes.RevertChange {

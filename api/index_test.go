@@ -30,14 +30,16 @@ type trackedURL struct {
 func trackedURLs() (list []*trackedURL) {
 	for _, target := range []string{
 		"/v1/kv/a", "/v1/kv/a/x", "/v1/kv/b", "/v1/kv/a?recurse", "/v1/kv/a/?recurse", "/v1/kv/?recurse", "/v1/kv/zzz?recurse",
-		"/v1/catalog/nodes", "/v1/catalog/services", "/v1/catalog/node/n1", "/v1/catalog/node-services/n2", "/v1/health/node/n1", "/v1/health/node/n2",
+		"/v1/catalog/nodes", "/v1/catalog/services", "/v1/catalog/node/n1", "/v1/catalog/node-services/n2",
+		"/v1/health/node/n1", "/v1/health/node/n2",
 		"/v1/health/checks/web", "/v1/health/state/any", "/v1/health/service/web", "/v1/health/service/db",
 		"/v1/session/list", "/v1/session/node/n1", "/v1/session/info/00000000-0000-4000-8000-000000000001", "/v1/query",
 	} {
 		list = append(list, &trackedURL{target: target, exact: true})
 	}
 	for _, target := range []string{
-		"/v1/catalog/service/web", "/v1/catalog/service/db", "/v1/kv/?keys", "/v1/kv/a?keys&separator=/", "/v1/health/service/web?passing", "/v1/catalog/service/web?tag=v1",
+		"/v1/catalog/service/web", "/v1/catalog/service/db", "/v1/kv/?keys", "/v1/kv/a?keys&separator=/",
+		"/v1/health/service/web?passing", "/v1/catalog/service/web?tag=v1",
 		"/v1/health/state/critical", "/v1/health/state/passing", "/v1/catalog/nodes?node-meta=rack:a",
 	} {
 		list = append(list, &trackedURL{target: target})
@@ -97,7 +99,8 @@ func (wl *workload) write() string {
 		if wl.rng.IntN(2) == 0 {
 			return wl.trySend("PUT", "/v1/session/destroy/"+wl.recentID(), "")
 		}
-		return wl.trySend("POST", "/v1/query", fmt.Sprintf(`{"Name":%q,"Session":%q,"Service":{"Service":"web"}}`, wl.pick("", "x", "y"), wl.pick("", wl.recentID())))
+		return wl.trySend("POST", "/v1/query", fmt.Sprintf(`{"Name":%q,"Session":%q,"Service":{"Service":"web"}}`,
+			wl.pick("", "x", "y"), wl.pick("", wl.recentID())))
 	case 0, 1, 2:
 		method, target, body = "PUT", "/v1/kv/"+key, wl.pick("1", "2", "3")
 	case 3, 4:
@@ -117,7 +120,8 @@ func (wl *workload) write() string {
 			node, service, check, status, wl.pick("", "s1"))
 	case 9:
 		method, target = "PUT", "/v1/catalog/deregister"
-		body = fmt.Sprintf(`{"Node":%q,%s}`, node, wl.pick(`"ServiceID":"s1"`, `"ServiceID":"s2"`, `"CheckID":"c1"`, `"CheckID":"serfHealth"`, `"CheckID":""`))
+		body = fmt.Sprintf(`{"Node":%q,%s}`,
+			node, wl.pick(`"ServiceID":"s1"`, `"ServiceID":"s2"`, `"CheckID":"c1"`, `"CheckID":"serfHealth"`, `"CheckID":""`))
 	default:
 		last := wl.pick("get", "check-not-exists", "delete")
 		if wl.exactIndexes && last == "delete" {

@@ -40,13 +40,17 @@ func (a *API) newKeyRelay(c *call, localOnly bool) keyRelay {
 	if localOnly || a.cfg.Datacenters == nil || a.cfg.AskDatacenter == nil {
 		return keyRelay{}
 	}
-	others := slices.DeleteFunc(slices.Sorted(slices.Values(a.cfg.Datacenters.Names())), func(dc string) bool { return a.checkDatacenter(dc) == nil })
+	others := slices.DeleteFunc(slices.Sorted(slices.Values(a.cfg.Datacenters.Names())), func(dc string) bool {
+		return a.checkDatacenter(dc) == nil
+	})
 	return keyRelay{c.r.Context(), others, access.CredentialOf(a.withoutLocalToken(c.r)), a.cfg.AskDatacenter}
 }
 
 // forEachDatacenter runs step concurrently for every datacenter and returns one result
 // per datacenter.
-func (k keyRelay) forEachDatacenter(req keyring.Request, step func(dc string, req keyring.Request) (Keyring, error)) []Keyring {
+func (k keyRelay) forEachDatacenter(
+	req keyring.Request, step func(dc string, req keyring.Request) (Keyring, error),
+) []Keyring {
 	rings := make([]Keyring, len(k.datacenters))
 	var wg sync.WaitGroup
 	for i, dc := range k.datacenters {
@@ -96,9 +100,11 @@ func (k keyRelay) precheck(dc string, req keyring.Request) (Keyring, error) {
 		for _, name := range ring.Lacking[key] {
 			ring.Note(name, "the key is not installed")
 		}
-		err = fmt.Errorf("%d/%d nodes cannot use the key, because it is not installed", ring.NumNodes-ring.Keys[key], ring.NumNodes)
+		err = fmt.Errorf("%d/%d nodes cannot use the key, because it is not installed",
+			ring.NumNodes-ring.Keys[key], ring.NumNodes)
 	case req.Op == keyring.Remove && ring.PrimaryKeys[key] > 0:
-		err = fmt.Errorf("%d/%d nodes cannot remove the key, because it is the primary key", ring.PrimaryKeys[key], ring.NumNodes)
+		err = fmt.Errorf("%d/%d nodes cannot remove the key, because it is the primary key",
+			ring.PrimaryKeys[key], ring.NumNodes)
 	}
 	return ring, err
 }
@@ -123,7 +129,8 @@ func (k keyRelay) send(dc, method, query string, body []byte, wantStatus int) ([
 	k.token.AddTo(r.Header)
 	resp, err := k.roundTrip(dc, r)
 	if err != nil {
-		return nil, fmt.Errorf("%w; if the datacenter is permanently gone, remove its servers with 'praetor force-leave NODE.%s'", err, dc)
+		return nil, fmt.Errorf("%w; if the datacenter is permanently gone, remove its servers with 'praetor force-leave NODE.%s'",
+			err, dc)
 	}
 	defer resp.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(resp.Body, maxKeyringResponse))
@@ -133,7 +140,8 @@ func (k keyRelay) send(dc, method, query string, body []byte, wantStatus int) ([
 	case resp.StatusCode == wantStatus:
 		return b, nil
 	case resp.StatusCode == http.StatusForbidden:
-		return nil, fmt.Errorf("%s; use a global token that has this permission in every datacenter", bytes.TrimSpace(b))
+		return nil, fmt.Errorf("%s; use a global token that has this permission in every datacenter",
+			bytes.TrimSpace(b))
 	case len(bytes.TrimSpace(b)) == 0:
 		return nil, fmt.Errorf("unexpected status %d", resp.StatusCode)
 	}

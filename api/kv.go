@@ -202,7 +202,8 @@ func (a *API) kvChanges(c *call) (any, error) {
 			from = 0 // an ACL change may have revealed or hidden old keys
 		}
 		delta, index := v.KV.Changes(c.pathArg, from, w)
-		delta.Added, delta.Updated = filterByACL(c, delta.Added, c.canReadEntry), filterByACL(c, delta.Updated, c.canReadEntry)
+		delta.Added = filterByACL(c, delta.Added, c.canReadEntry)
+		delta.Updated = filterByACL(c, delta.Updated, c.canReadEntry)
 		delta.Deleted = filterByACL(c, delta.Deleted, func(d kv.Deletion) bool { return c.canReadKey(d.Key) })
 		return changesResponse{delta, max(v.ClientIndex(), 1), since}, index
 	})

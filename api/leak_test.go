@@ -31,7 +31,10 @@ func TestDisconnectedClientsDoNotLeak(t *testing.T) {
 		synctest.Wait()
 
 		const clients = 300
-		paths := []string{"/v1/kv/a?index=11", "/v1/kv/?recurse&index=11", "/v1/health/service/web?index=11", "/v1/catalog/nodes?index=11", "/v1/event/list?index=1"}
+		paths := []string{
+			"/v1/kv/a?index=11", "/v1/kv/?recurse&index=11", "/v1/health/service/web?index=11",
+			"/v1/catalog/nodes?index=11", "/v1/event/list?index=1",
+		}
 		round := func(wait time.Duration) (goroutines int, heap uint64) {
 			var conns []net.Conn
 			for i := range clients {
@@ -41,7 +44,8 @@ func TestDisconnectedClientsDoNotLeak(t *testing.T) {
 				go func() { _, _ = io.WriteString(clientConn, "GET "+paths[i%len(paths)]+" HTTP/1.1\r\nHost: x\r\n\r\n") }()
 			}
 			synctest.Wait()
-			if got := get(a, "/v1/agent/metrics?format=prometheus"); !strings.Contains(got, fmt.Sprintf("consul_http_blocking_queries %d\n", clients)) {
+			if got := get(a, "/v1/agent/metrics?format=prometheus"); !strings.Contains(got,
+				fmt.Sprintf("consul_http_blocking_queries %d\n", clients)) {
 				t.Fatalf("not all clients are blocked: %s", got)
 			}
 			time.Sleep(wait) // virtual time

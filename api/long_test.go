@@ -37,7 +37,8 @@ func TestLongOutputIsTruncated(t *testing.T) {
 			t.Fatalf("%s: %v", rec.Body, err)
 		}
 		if out := checks[0].Output; len(out) > catalog.MaxOutput || !strings.HasSuffix(out, "ö ... (cut)") {
-			t.Errorf("PUT %s: output has %d bytes and ends in %q, want it truncated at a character boundary", path, len(out), out[max(0, len(out)-20):])
+			t.Errorf("PUT %s: output has %d bytes and ends in %q, want it truncated at a character boundary",
+				path, len(out), out[max(0, len(out)-20):])
 		}
 	}
 }

@@ -66,7 +66,8 @@ func TestRoutesHandleMethodsConsistently(t *testing.T) {
 		} else if r.Path == path {
 			with, without := send("OPTIONS", path), send("OPTIONS", strings.TrimSuffix(path, "/"))
 			if with.Header().Get("Allow") != without.Header().Get("Allow") {
-				t.Errorf("%s: Allow = %q, but %q without the trailing slash", path, with.Header().Get("Allow"), without.Header().Get("Allow"))
+				t.Errorf("%s: Allow = %q, but %q without the trailing slash",
+					path, with.Header().Get("Allow"), without.Header().Get("Allow"))
 			}
 		}
 	}

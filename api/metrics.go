@@ -26,7 +26,9 @@ var quantiles = []float64{0.5, 0.9, 0.99}
 // value 1.
 func Count(name string, n uint64, labels map[string]string) Sample {
 	eventValue := float64(min(n, 1))
-	return Sample{Name: name, Count: n, Sum: float64(n), Min: eventValue, Max: eventValue, Mean: eventValue, Labels: labels}
+	return Sample{
+		Name: name, Count: n, Sum: float64(n), Min: eventValue, Max: eventValue, Mean: eventValue, Labels: labels,
+	}
 }
 
 // Times returns the sample for a distribution of durations.
@@ -37,7 +39,9 @@ func Times(name string, d *metric.Distribution, labels map[string]string) Sample
 		Min: milliseconds(s.Min), Max: milliseconds(s.Max),
 		Mean: milliseconds(s.Mean()), Stddev: milliseconds(s.Stddev()),
 	}
-	return apitypes.WithQuantiles(sample, mapSlice(quantiles, func(q float64) float64 { return milliseconds(s.Quantile(q)) }))
+	return apitypes.WithQuantiles(sample, mapSlice(quantiles, func(q float64) float64 {
+		return milliseconds(s.Quantile(q))
+	}))
 }
 
 func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
@@ -98,7 +102,8 @@ func (a *API) addRPCMetrics(m *Metrics) {
 	}
 	m.Gauges = append(m.Gauges, Gauge{Name: "consul.rpc.queries_blocking", Value: float64(a.waiting.Load())})
 	m.Counters = append(m.Counters,
-		Count("consul.rpc.request", requests, nil), Count("consul.rpc.query", queries, nil), Count("consul.rpc.request_error", failed, nil))
+		Count("consul.rpc.request", requests, nil), Count("consul.rpc.query", queries, nil),
+		Count("consul.rpc.request_error", failed, nil))
 }
 
 // agentMetrics returns the metrics as JSON or in the Prometheus text format.
@@ -184,7 +189,9 @@ func sortSeries[T any](list []T, identify func(*T) (name string, labels *map[str
 		*labels = orEmptyMap(*labels)
 		all[i] = keyed{name, formatLabels(*labels), list[i]}
 	}
-	slices.SortStableFunc(all, func(a, b keyed) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.labels, b.labels)) })
+	slices.SortStableFunc(all, func(a, b keyed) int {
+		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.labels, b.labels))
+	})
 	return mapSlice(all, func(k keyed) T { return k.series })
 }
 
@@ -226,9 +233,11 @@ func formatPrometheus(m Metrics, rename func(string) string) []byte {
 			continue
 		}
 		for i, v := range apitypes.Quantiles(s) {
-			b = fmt.Appendf(b, "%s%s %s\n", name, formatLabels(s.Labels, "quantile", formatFloat(quantiles[i])), formatFloat(v))
+			b = fmt.Appendf(b, "%s%s %s\n",
+				name, formatLabels(s.Labels, "quantile", formatFloat(quantiles[i])), formatFloat(v))
 		}
-		b = fmt.Appendf(b, "%s_sum%s %s\n%s_count%s %d\n", name, formatLabels(s.Labels), formatFloat(s.Sum), name, formatLabels(s.Labels), s.Count)
+		b = fmt.Appendf(b, "%s_sum%s %s\n%s_count%s %d\n",
+			name, formatLabels(s.Labels), formatFloat(s.Sum), name, formatLabels(s.Labels), s.Count)
 	}
 	return b
 }

@@ -68,7 +68,8 @@ func TestMetricsAreRenamedAndFiltered(t *testing.T) {
 			"# HELP my_shop_runtime_sys_bytes Bytes of", "\nprocess_cpu_seconds_total 1.5\n",
 			"\nmy_shop_health_service_instances{service=\"web\t\\\"\uFFFD\"} 1\n",
 		}, []string{`service="secret"`, "consul", "_http_"}},
-		{token, "", []string{`"my-shop.h.runtime.sys_bytes"`, `"my-shop.rpc.request"`}, []string{`"service":"secret"`, "consul", ".http.", "process_"}},
+		{token, "", []string{`"my-shop.h.runtime.sys_bytes"`, `"my-shop.rpc.request"`},
+			[]string{`"service":"secret"`, "consul", ".http.", "process_"}},
 		{token, "/stream", []string{`"my-shop.runtime.sys_bytes"`}, []string{`"service":"secret"`, "consul", ".http.", "process_"}},
 		{someNodes, "", []string{"sys_bytes"}, []string{"secret", "service.instances"}},
 		{"root", "", []string{`"service":"secret"`, `"node":"secret"`}, nil},
@@ -90,7 +91,8 @@ func TestCanceledQueryIsNotAnError(t *testing.T) {
 		a.ServeHTTP(w, httptest.NewRequest("GET", "/v1/kv/a", nil))
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, cancel)
-		a.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "/v1/kv/a?index="+w.Header().Get("X-Consul-Index"), nil))
+		a.ServeHTTP(httptest.NewRecorder(),
+			httptest.NewRequestWithContext(ctx, "GET", "/v1/kv/a?index="+w.Header().Get("X-Consul-Index"), nil))
 		w = httptest.NewRecorder()
 		a.ServeHTTP(w, httptest.NewRequest("GET", "/v1/agent/metrics?format=prometheus", nil))
 		for _, want := range []string{"consul_rpc_request 3", "consul_rpc_query 2", "consul_rpc_request_error 0", `status="canceled"} 1`} {

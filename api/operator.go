@@ -23,16 +23,20 @@ const raftProtocolVersion = "3"
 // operatorRoutes returns the routes for managing Raft and the datacenters.
 func (a *API) operatorRoutes() []route {
 	return []route{
-		{path: "/v1/operator/raft/configuration", audience: anyone, methods: get("", operatorRead, a.raftConfiguration)},
-		{path: "/v1/operator/raft/peer", audience: anyone, methods: []method{{"DELETE", "id address", operatorWrite, a.raftRemovePeer}}},
+		{path: "/v1/operator/raft/configuration", audience: anyone,
+			methods: get("", operatorRead, a.raftConfiguration)},
+		{path: "/v1/operator/raft/peer", audience: anyone,
+			methods: []method{{"DELETE", "id address", operatorWrite, a.raftRemovePeer}}},
 		{path: "/v1/operator/raft/transfer-leader", audience: anyone, methods: []method{
 			{"PUT", "id", operatorWrite, a.raftTransfer},
 			{"POST", "id", operatorWrite, a.raftTransfer},
 		}},
 		{path: "/v1/operator/usage", audience: anyone, methods: get("global", operatorRead, a.operatorUsage)},
 		{path: "/v1/operator/wan", audience: anyone, leaderless: true, methods: get("", operatorRead, a.operatorWAN)},
-		{path: "/v1/operator/datacenters", audience: anyone, leaderless: true, methods: get("", operatorRead, a.operatorDatacenters)},
-		{path: "/v1/operator/datacenter/accept/", audience: anyone, leaderless: true, methods: put("cluster", operatorOrRecovery, a.acceptDatacenter)},
+		{path: "/v1/operator/datacenters", audience: anyone, leaderless: true,
+			methods: get("", operatorRead, a.operatorDatacenters)},
+		{path: "/v1/operator/datacenter/accept/", audience: anyone, leaderless: true,
+			methods: put("cluster", operatorOrRecovery, a.acceptDatacenter)},
 	}
 }
 

@@ -55,9 +55,11 @@ type GossipMember struct {
 // other endpoints list in full, and also exist in Consul.
 func (a *API) overviewRoutes() []route {
 	return []route{
-		{path: "/v1/internal/ui/services", audience: anyone, methods: get("filter", perInstanceRead, a.serviceOverview)},
+		{path: "/v1/internal/ui/services", audience: anyone,
+			methods: get("filter", perInstanceRead, a.serviceOverview)},
 		{path: "/v1/internal/ui/nodes", audience: anyone, methods: get("filter", perInstanceRead, a.nodeOverview)},
-		{path: "/v1/internal/ui/gossip", audience: anyone, local: true, crossDC: true, methods: get("", perNodeRead, a.gossipOverview)},
+		{path: "/v1/internal/ui/gossip", audience: anyone, local: true, crossDC: true,
+			methods: get("", perNodeRead, a.gossipOverview)},
 	}
 }
 
@@ -170,5 +172,7 @@ func countCheck(check *catalog.Check, passing, warning, critical *int) {
 }
 
 func (a *API) gossipOverview(c *call) (any, error) {
-	return filterSlice(a.cfg.Gossip(c.r.Context()), func(m GossipMember) bool { return c.recordFiltered(c.canReadNode(m.Name)) }), nil
+	return filterSlice(a.cfg.Gossip(c.r.Context()), func(m GossipMember) bool {
+		return c.recordFiltered(c.canReadNode(m.Name))
+	}), nil
 }

@@ -11,7 +11,8 @@ import (
 func TestFailingChecksSkipPassingChecks(t *testing.T) {
 	w := newWorld()
 	register := func(node, check, status string) {
-		put(t, w.api, "/v1/catalog/register", fmt.Sprintf(`{"Node":%q,"Address":"10.0.0.1","Check":{"Name":%q,"Status":%q}}`, node, check, status))
+		put(t, w.api, "/v1/catalog/register", fmt.Sprintf(`{"Node":%q,"Address":"10.0.0.1","Check":{"Name":%q,"Status":%q}}`,
+			node, check, status))
 	}
 	for i, node := range []string{"a", "B", "a-1", "c"} {
 		for j, check := range []string{"x", "Y", "z"} {

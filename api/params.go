@@ -34,24 +34,28 @@ const (
 // knownParams lists all query parameters of Consul's API, plus Praetor's own. As in
 // Consul, other parameters are ignored, unless they look like misspellings.
 var knownParams = map[string]paramType{
-	"acquire": text, "address": text, "after": text, "cas": number, "changes": flag, "cluster": text, "connect": flag, "enable": boolean, "filter": text, "flags": number,
+	"acquire": text, "address": text, "after": text, "cas": number, "changes": flag, "cluster": text,
+	"connect": flag, "enable": boolean, "filter": text, "flags": number,
 	"format": text, "global": flag, "hash": text, "id": text, "keys": flag, "limit": number, "local-only": flag,
 	"logjson": flag, "loglevel": text,
 	"merge-central-config": flag, "name": text, "near": text, "node": text,
 	"node-meta": pair, "note": text, "passing": flag,
-	"prune": flag, "raw": flag, "reason": text, "recent": flag, "recurse": flag, "relay-factor": number, "release": text,
+	"prune": flag, "raw": flag, "reason": text, "recent": flag, "recurse": flag,
+	"relay-factor": number, "release": text,
 	"replace-existing-checks": flag, "segment": text, "separator": text, "service": text, "sg": text, "tag": text,
 	"wan": flag,
 
 	"dry-run": flag, "no-history": flag, "since": text, "to": number,
 
-	"access": text, "as": text, "authmethod": text, "expanded": flag, "policy": text, "resource": text, "role": text, "servicename": text,
+	"access": text, "as": text, "authmethod": text, "expanded": flag, "policy": text,
+	"resource": text, "role": text, "servicename": text,
 
 	// These parameters are accepted everywhere, because they are harmless where they
 	// have no effect: a write satisfies every consistency mode, an uncached response is
 	// fresh enough for ?cached, and only the default namespace and partition exist.
 	"cached": flag, "consistent": flag, "datacenter": text, "dc": text, "index": number, "leader": flag,
-	"max_stale": duration, "ns": defaultOnly, "partition": defaultOnly, "peer": defaultOnly, "pretty": flag, "stale": flag,
+	"max_stale": duration, "ns": defaultOnly, "partition": defaultOnly,
+	"peer": defaultOnly, "pretty": flag, "stale": flag,
 	"token": text, "wait": duration,
 }
 
@@ -144,7 +148,8 @@ func parseQuery(raw string, m method, isDelete bool) (query, error) {
 		}
 		switch {
 		case containsWord(m.params, name) || containsWord(commonParams, name):
-			if err := checkValue(name, m.paramType(name), p.value, isDelete && containsWord(m.params, name)); err != nil {
+			if err := checkValue(name, m.paramType(name), p.value,
+				isDelete && containsWord(m.params, name)); err != nil {
 				return query{}, err
 			}
 		case suggestion != "" && (isRead(m.name) || !isDelete && !containsWord(writeGuards, suggestion)):
@@ -165,7 +170,8 @@ func parseQuery(raw string, m method, isDelete bool) (query, error) {
 
 // namespacelessPaths matches the paths that concern agents and servers and therefore do
 // not depend on a namespace.
-var namespacelessPaths = regexp.MustCompile(`^/v1/(status/|operator/|coordinate/|catalog/datacenters|agent/(members|self|host|version|metrics|monitor|reload|join))`)
+var namespacelessPaths = regexp.MustCompile(
+	`^/v1/(status/|operator/|coordinate/|catalog/datacenters|agent/(members|self|host|version|metrics|monitor|reload|join))`)
 
 // withoutNamespace returns u's query string, with ?ns removed if the path does not
 // depend on a namespace. Clients add ?ns to every request when $CONSUL_NAMESPACE is
@@ -174,7 +180,9 @@ func withoutNamespace(u *url.URL) string {
 	if !strings.Contains(u.RawQuery, "ns=") || !namespacelessPaths.MatchString(u.Path) {
 		return u.RawQuery
 	}
-	return strings.Join(slices.DeleteFunc(strings.Split(u.RawQuery, "&"), func(p string) bool { return strings.HasPrefix(p, "ns=") }), "&")
+	return strings.Join(slices.DeleteFunc(strings.Split(u.RawQuery, "&"), func(p string) bool {
+		return strings.HasPrefix(p, "ns=")
+	}), "&")
 }
 
 // withoutCached returns r without its ?cached parameter.

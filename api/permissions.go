@@ -25,7 +25,9 @@ type permission struct {
 }
 
 func fixedPermission(req acl.Request) *permission {
-	return &permission{string(req.Resource) + " " + req.Access.String(), func(*API, *call) []acl.Request { return []acl.Request{req} }}
+	return &permission{string(req.Resource) + " " + req.Access.String(), func(*API, *call) []acl.Request {
+		return []acl.Request{req}
+	}}
 }
 
 // pathPermission returns a permission on the resource named by the rest of the path.
@@ -35,7 +37,9 @@ func pathPermission(text string, newRequest func(string) acl.Request) *permissio
 
 // agentPermission returns a permission on the local agent's node.
 func agentPermission(text string, newRequest func(string) acl.Request) *permission {
-	return &permission{text, func(a *API, _ *call) []acl.Request { return []acl.Request{newRequest(a.cfg.Access.Node)} }}
+	return &permission{text, func(a *API, _ *call) []acl.Request {
+		return []acl.Request{newRequest(a.cfg.Access.Node)}
+	}}
 }
 
 // Permissions that the router checks.
@@ -52,7 +56,9 @@ var (
 	operatorOrRecovery = &permission{text: "operator write, or the server's `agent_recovery` token"}
 	// New servers do not form a cluster while failed ones are listed, so they can resolve no
 	// other token until those have been forced to leave.
-	operatorOrUnclustered = &permission{"operator write, or the `agent_recovery` token of a server that is in no cluster", forceLeaveRequests}
+	operatorOrUnclustered = &permission{
+		"operator write, or the `agent_recovery` token of a server that is in no cluster", forceLeaveRequests,
+	}
 
 	agentRead      = agentPermission("agent read", acl.Agent.Read)
 	agentWrite     = agentPermission("agent write", acl.Agent.Write)
@@ -63,12 +69,18 @@ var (
 	eventWrite  = pathPermission("event write", acl.Event.Write)
 	keyWrite    = pathPermission("key write", acl.Key.Write)
 
-	keyRead   = &permission{"key read; when listing keys, rows: key read, plus key list on the prefix if `enable_key_list_policy` is set", keyReadRequests}
+	keyRead = &permission{
+		"key read; when listing keys, rows: key read, plus key list on the prefix if `enable_key_list_policy` is set", keyReadRequests,
+	}
 	keyDelete = &permission{"key write; with `?recurse`, on the prefix and in every rule under it", keyDeleteRequests}
 
-	localServiceRead   = &permission{"service read", pathServiceRequests(acl.Read)}
-	localServiceWrite  = &permission{"service write", pathServiceRequests(acl.Write)}
-	localCheckWrite    = &permission{"write on the check's service, or on the node for a node check", func(a *API, c *call) []acl.Request { return a.localCheckRequests(c.pathArg) }}
+	localServiceRead  = &permission{"service read", pathServiceRequests(acl.Read)}
+	localServiceWrite = &permission{"service write", pathServiceRequests(acl.Write)}
+	localCheckWrite   = &permission{
+		"write on the check's service, or on the node for a node check", func(a *API, c *call) []acl.Request {
+			return a.localCheckRequests(c.pathArg)
+		},
+	}
 	sessionWrite       = &permission{"session write on the session's node", sessionWriteRequests}
 	existingQueryWrite = &permission{"query write on the query's current and new names, if any", queryWriteRequests}
 )
@@ -86,12 +98,18 @@ var (
 	newServiceWrite = &permission{text: "service write on the new service and on any service that it replaces"}
 	newCheckWrite   = &permission{text: localCheckWrite.text}
 	newSessionWrite = &permission{text: sessionWrite.text}
-	newQueryWrite   = &permission{text: "query write on the query's name; an unnamed query needs only a token or a session"}
+	newQueryWrite   = &permission{
+		text: "query write on the query's name; an unnamed query needs only a token or a session",
+	}
 	nodeWrite       = &permission{text: "node write"}
 	registerWrite   = &permission{text: "write on each node and service that is changed or whose checks are changed"}
 	deregisterWrite = &permission{text: "node write; or service write for a service or its check"}
-	queryRead       = &permission{text: "query read for a named query; for `/execute`, rows: node read and service read, using the query's token if it has one"}
-	perOperation    = &permission{text: "for each operation, the permission of the equivalent single request; a denial returns 409"}
+	queryRead       = &permission{
+		text: "query read for a named query; for `/execute`, rows: node read and service read, using the query's token if it has one",
+	}
+	perOperation = &permission{
+		text: "for each operation, the permission of the equivalent single request; a denial returns 409",
+	}
 )
 
 func keyReadRequests(a *API, c *call) []acl.Request {
@@ -187,7 +205,8 @@ func (a *API) authorizeCheck(c *call, def CheckDefinition) error {
 			return NotFoundf("ServiceID %q does not exist", def.ServiceID)
 		}
 	}
-	return c.caller.Require(slices.Concat(owner, a.extraCheckRequests(def), a.localCheckRequests(cmp.Or(def.ID, def.Name)))...)
+	return c.caller.Require(slices.Concat(owner, a.extraCheckRequests(def),
+		a.localCheckRequests(cmp.Or(def.ID, def.Name)))...)
 }
 
 // contextWithToken returns the request's context with the token attached, for catalog
@@ -275,7 +294,9 @@ func (a *API) authorizeKeyOp(c *call, op *state.Operation) error {
 
 // authorizeCatalogOp authorizes a catalog operation. earlierOps holds the transaction's
 // preceding operations.
-func authorizeCatalogOp(caller *acl.Caller, cat *catalog.State, earlierOps []state.Operation, op state.Operation) error {
+func authorizeCatalogOp(
+	caller *acl.Caller, cat *catalog.State, earlierOps []state.Operation, op state.Operation,
+) error {
 	reg := op.Row.Normalize()
 	switch op.Verb {
 	case state.VerbGet:

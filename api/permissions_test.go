@@ -28,8 +28,10 @@ func newACLWorld(ctx context.Context, defaultAllow, keyList bool) *world {
 	w := &world{store: apitest.NewStore(), agent: &apitest.Agent{}, secret: "root"}
 	seedCount, now := 0, func() time.Time { return time.Date(2030, 1, 2, 13, 0, 0, 0, time.UTC) }
 	w.guard = access.New(access.Config{
-		Node: "n1", Datacenter: "dc1", Primary: "dc1", AllowByDefault: defaultAllow, EnforceKeyList: keyList, CachePolicy: acl.CachePolicy{TTL: time.Minute, Down: acl.DownDeny},
-		Tokens: &access.Tokens{Node: "n1"}, Store: w.store, Now: func() time.Time { return now().Add(w.store.Age) }, Log: slog.New(slog.DiscardHandler),
+		Node: "n1", Datacenter: "dc1", Primary: "dc1", AllowByDefault: defaultAllow, EnforceKeyList: keyList,
+		CachePolicy: acl.CachePolicy{TTL: time.Minute, Down: acl.DownDeny},
+		Tokens:      &access.Tokens{Node: "n1"}, Store: w.store, Now: func() time.Time { return now().Add(w.store.Age) },
+		Log: slog.New(slog.DiscardHandler),
 	})
 	w.api = api.New(api.Config{Datacenter: "dc1", Agent: w.agent, Store: w.store, Access: w.guard, Now: now, Context: ctx,
 		Cluster: func() diagnosis.Cluster { return diagnosis.Cluster{Self: "n1"} },
@@ -54,7 +56,9 @@ func (w *world) write(c acl.Command) {
 // returns secret.
 func (w *world) grant(secret, rules string) string {
 	w.write(acl.Put(acl.OpCreate, &acl.Policy{ID: secret, Name: secret, Rules: rules}))
-	w.write(acl.Put(acl.OpCreate, &acl.Token{AccessorID: secret + "-accessor", SecretID: secret, Grants: acl.Grants{Policies: []acl.Link{{ID: secret}}}}))
+	w.write(acl.Put(acl.OpCreate, &acl.Token{
+		AccessorID: secret + "-accessor", SecretID: secret, Grants: acl.Grants{Policies: []acl.Link{{ID: secret}}},
+	}))
 	return secret
 }
 
@@ -92,8 +96,10 @@ const (
 
 var setupRequests = []string{
 	"PUT history/tracked/app/",
-	`PUT catalog/register {"ID":"` + testNodeID + `","Node":"n1","Address":"10.0.0.1","Service":{"Service":"web"},"Checks":[{"Name":"up","ServiceID":"web","Status":"passing"},{"Name":"disk","Status":"passing"}]}`,
-	`PUT session/create {"NodeChecks":[]}`, `POST query {"Name":"q","Service":{"Service":"web"}}`, "PUT kv/app/x 1", "PUT event/fire/deploy",
+	`PUT catalog/register {"ID":"` + testNodeID +
+		`","Node":"n1","Address":"10.0.0.1","Service":{"Service":"web"},"Checks":[{"Name":"up","ServiceID":"web","Status":"passing"},{"Name":"disk","Status":"passing"}]}`,
+	`PUT session/create {"NodeChecks":[]}`, `POST query {"Name":"q","Service":{"Service":"web"}}`,
+	"PUT kv/app/x 1", "PUT event/fire/deploy",
 	`PUT agent/service/register {"ID":"w1","Name":"web"}`, `PUT agent/check/register {"Name":"disk","TTL":"1m"}`,
 	`PUT coordinate/update {"Node":"n1",` + coordJSON + `}`,
 }
@@ -106,24 +112,33 @@ var setupRequests = []string{
 var requestsByPermission = map[string][]string{
 	"nothing": {"GET agent/version", "GET status/leader", "GET status/peers", "GET catalog/datacenters", "GET coordinate/datacenters",
 		"GET acl/replication", "PUT acl/bootstrap", "POST acl/login []"},
-	"":               {"GET acl/token/self", "GET acl/explain", "POST internal/acl/authorize []", "POST acl/logout", `POST query {"Session":"` + testSessionID + `","Service":{"Service":"web"}}`},
+	"": {"GET acl/token/self", "GET acl/explain", "POST internal/acl/authorize []",
+		"POST acl/logout", `POST query {"Session":"` + testSessionID + `","Service":{"Service":"web"}}`},
 	"agent:read:n1":  {"GET agent/self", "GET agent/metrics", "HEAD agent/metrics/stream", "GET agent/monitor", "GET acl/explain?as=dns"},
 	"agent:write:n1": {"PUT agent/reload", "PUT agent/join/10.0.0.2", "PUT agent/leave", "PUT agent/token/default {}"},
-	"operator:read": {"GET agent/host", "GET operator/raft/configuration", "GET operator/autopilot/configuration", "GET operator/autopilot/health",
+	"operator:read": {"GET agent/host", "GET operator/raft/configuration",
+		"GET operator/autopilot/configuration", "GET operator/autopilot/health",
 		"GET operator/autopilot/state", "GET operator/usage", "GET operator/wan", "GET operator/datacenters"},
-	"operator:write": {"PUT agent/force-leave/n2", "PUT agent/leave-wan", "DELETE operator/raft/peer?id=x", "PUT operator/raft/transfer-leader",
+	"operator:write": {"PUT agent/force-leave/n2", "PUT agent/leave-wan", "DELETE operator/raft/peer?id=x",
+		"PUT operator/raft/transfer-leader",
 		"POST operator/raft/transfer-leader", "PUT operator/autopilot/configuration {}", "PUT operator/datacenter/accept/dc2"},
 	"keyring:read":  {"GET operator/keyring"},
 	"keyring:write": {"POST operator/keyring {}", "PUT operator/keyring {}", "DELETE operator/keyring {}"},
-	"acl:read": {"GET acl/tokens", "GET acl/token/root-accessor", "GET acl/policies", "GET acl/policy/x", "GET acl/policy/name/x", "GET acl/roles", "GET acl/role/x",
-		"GET acl/role/name/x", "GET acl/templated-policies", "GET acl/templated-policy/name/builtin/dns", "POST acl/templated-policy/preview/builtin/dns",
+	"acl:read": {"GET acl/tokens", "GET acl/token/root-accessor",
+		"GET acl/policies", "GET acl/policy/x", "GET acl/policy/name/x", "GET acl/roles", "GET acl/role/x",
+		"GET acl/role/name/x", "GET acl/templated-policies", "GET acl/templated-policy/name/builtin/dns",
+		"POST acl/templated-policy/preview/builtin/dns",
 		"GET acl/auth-methods", "GET acl/auth-method/x", "GET acl/binding-rules", "GET acl/binding-rule/x"},
-	"acl:write": {"GET snapshot", "PUT snapshot x", "PUT acl/token/ {}", "PUT acl/token/root-accessor/clone", "DELETE acl/token/x", "PUT acl/policy/ {}", "DELETE acl/policy/x",
-		"PUT acl/role/ {}", "DELETE acl/role/x", "PUT acl/auth-method/ {}", "DELETE acl/auth-method/x", "PUT acl/binding-rule/ {}", "DELETE acl/binding-rule/x"},
+	"acl:write": {"GET snapshot", "PUT snapshot x", "PUT acl/token/ {}", "PUT acl/token/root-accessor/clone",
+		"DELETE acl/token/x", "PUT acl/policy/ {}", "DELETE acl/policy/x",
+		"PUT acl/role/ {}", "DELETE acl/role/x", "PUT acl/auth-method/ {}", "DELETE acl/auth-method/x",
+		"PUT acl/binding-rule/ {}", "DELETE acl/binding-rule/x"},
 
-	"key:read:app/x": {"GET kv/app/x", "GET kv/app/x?stale", "GET kv/?recurse => app/x", "GET kv/?keys => app/x", "GET kv/?keys&separator=/ => app/", "GET kv/?recurse&changes => app/x",
+	"key:read:app/x": {"GET kv/app/x", "GET kv/app/x?stale", "GET kv/?recurse => app/x",
+		"GET kv/?keys => app/x", "GET kv/?keys&separator=/ => app/", "GET kv/?recurse&changes => app/x",
 		"GET history/kv/app/x", "GET history/kv/?recurse => app/x",
-		`PUT txn [{"KV":{"Verb":"get","Key":"app/x"}}] => app/x`, `PUT txn [{"KV":{"Verb":"get-tree"}}] => app/x`, `PUT txn [{"KV":{"Verb":"check-index","Key":"app/x"}}]`},
+		`PUT txn [{"KV":{"Verb":"get","Key":"app/x"}}] => app/x`, `PUT txn [{"KV":{"Verb":"get-tree"}}] => app/x`,
+		`PUT txn [{"KV":{"Verb":"check-index","Key":"app/x"}}]`},
 	"key:read:none": {"GET kv/none"},
 	"key:write:app/x": {"PUT kv/app/x 2", "PUT kv/app/x?acquire=" + testSessionID, "DELETE kv/app/x", "PUT history/revert/app/x?to=12",
 		`PUT txn?stale [{"KV":{"Verb":"set","Key":"app/x"}}]`, `PUT txn [{"KV":{"Verb":"check-not-exists","Key":"app/x"}}]`},
@@ -134,31 +149,44 @@ var requestsByPermission = map[string][]string{
 	"key:write:app/x operator:write":       {"DELETE history/kv/app/x"},
 	"key_prefix:write:app/ operator:write": {"DELETE history/kv/app/?recurse", "DELETE history/tracked/app/"},
 
-	"node:read:n1": {"GET coordinate/node/n1", "GET agent/members => n1", "GET catalog/nodes => n1", "GET catalog/nodes?cached => n1", "GET coordinate/nodes => n1", "GET catalog/node/1111 => n1",
-		"GET health/node/n1 => disk", "GET agent/checks => disk", "GET internal/ui/nodes => n1", "GET internal/ui/gossip => n1", "GET agent/status => n1",
+	"node:read:n1": {"GET coordinate/node/n1", "GET agent/members => n1", "GET catalog/nodes => n1", "GET catalog/nodes?cached => n1",
+		"GET coordinate/nodes => n1", "GET catalog/node/1111 => n1",
+		"GET health/node/n1 => disk", "GET agent/checks => disk", "GET internal/ui/nodes => n1",
+		"GET internal/ui/gossip => n1", "GET agent/status => n1",
 		`PUT txn [{"Node":{"Verb":"get","Node":{"Node":"n1"}}}] => 10.0.0.1`},
-	"node:write:n1": {"PUT agent/maintenance?enable=true", `PUT agent/check/register {"Name":"c","TTL":"1m"}`, "PUT agent/check/deregister/disk", "PUT agent/check/pass/disk",
-		"PUT agent/check/warn/disk", "PUT agent/check/fail/disk", `PUT agent/check/update/disk {"Status":"passing"}`, `PUT coordinate/update {"Node":"n1",` + coordJSON + `}`,
-		`PUT catalog/register {"Node":"N1","Address":"10.0.0.9"}`, `PUT catalog/deregister {"Node":"n1"}`, `PUT catalog/deregister {"Node":"n1","CheckID":"disk"}`,
+	"node:write:n1": {"PUT agent/maintenance?enable=true", `PUT agent/check/register {"Name":"c","TTL":"1m"}`,
+		"PUT agent/check/deregister/disk", "PUT agent/check/pass/disk",
+		"PUT agent/check/warn/disk", "PUT agent/check/fail/disk", `PUT agent/check/update/disk {"Status":"passing"}`,
+		`PUT coordinate/update {"Node":"n1",` + coordJSON + `}`,
+		`PUT catalog/register {"Node":"N1","Address":"10.0.0.9"}`, `PUT catalog/deregister {"Node":"n1"}`,
+		`PUT catalog/deregister {"Node":"n1","CheckID":"disk"}`,
 		`PUT txn [{"Node":{"Verb":"delete","Node":{"Node":"other","ID":"` + testNodeID + `"}}}]`},
 	"node:write:n1 node:write:n2": {`PUT catalog/register {"ID":"` + testNodeID + `","Node":"n2","Address":"10.0.0.1"}`},
-	"service:read:web": {"GET agent/service/w1", "GET agent/health/service/id/w1", "GET agent/health/service/name/web", "GET agent/services => web", "GET catalog/services => web",
+	"service:read:web": {"GET agent/service/w1", "GET agent/health/service/id/w1", "GET agent/health/service/name/web",
+		"GET agent/services => web", "GET catalog/services => web",
 		`PUT txn [{"Service":{"Verb":"get","Node":"n1","Service":{"ID":"web"}}}] => web`},
-	"service:write:web": {`PUT agent/service/register {"Name":"WEB"}`, "PUT agent/service/deregister/w1", "PUT agent/service/maintenance/w1?enable=true",
-		`PUT agent/check/register {"Name":"c","ServiceID":"w1","TTL":"1m"}`, `PUT catalog/register {"Node":"n1","Address":"10.0.0.1","Service":{"Service":"web","Port":1}}`,
+	"service:write:web": {`PUT agent/service/register {"Name":"WEB"}`, "PUT agent/service/deregister/w1",
+		"PUT agent/service/maintenance/w1?enable=true",
+		`PUT agent/check/register {"Name":"c","ServiceID":"w1","TTL":"1m"}`,
+		`PUT catalog/register {"Node":"n1","Address":"10.0.0.1","Service":{"Service":"web","Port":1}}`,
 		`PUT txn [{"Service":{"Verb":"set","Node":"n1","Service":{"ID":"w2","Service":"web"}}},{"Check":{"Verb":"set","Check":{"Node":"n1","Name":"c","ServiceID":"w2"}}}]`},
-	"service:write:web node:deny:n1": {`PUT catalog/deregister {"Node":"n1","ServiceID":"web"}`, `PUT catalog/deregister {"Node":"n1","CheckID":"up"}`},
+	"service:write:web node:deny:n1": {`PUT catalog/deregister {"Node":"n1","ServiceID":"web"}`,
+		`PUT catalog/deregister {"Node":"n1","CheckID":"up"}`},
 	"service:write:web service:write:db": {`PUT agent/service/register {"ID":"w1","Name":"db"}`,
 		`PUT catalog/register {"Node":"n1","SkipNodeUpdate":true,"Service":{"ID":"web","Service":"db"}}`},
 	"service:write:db service:read:web": {`PUT agent/service/register {"Name":"db","Check":{"AliasService":"w1"}}`},
 	"service:write:db node:write:n1":    {`PUT agent/service/register {"Name":"db","Check":{"CheckID":"_node_maintenance","TTL":"1m"}}`},
-	"service:write:web node:write:n1":   {`PUT catalog/register {"Node":"n1","SkipNodeUpdate":true,"Check":{"Name":"disk","ServiceID":"web"}}`},
-	"node:read:n1 service:read:web": {"GET catalog/service/web => web", "GET catalog/node/n1 => web", "GET catalog/node-services/n1 => web", "GET health/service/web => web",
+	"service:write:web node:write:n1": {
+		`PUT catalog/register {"Node":"n1","SkipNodeUpdate":true,"Check":{"Name":"disk","ServiceID":"web"}}`,
+	},
+	"node:read:n1 service:read:web": {"GET catalog/service/web => web", "GET catalog/node/n1 => web",
+		"GET catalog/node-services/n1 => web", "GET health/service/web => web",
 		"GET health/checks/web => web", "GET health/state/any => web", "GET internal/ui/services => web", "GET query/q/execute => 10.0.0.1",
 		"GET history/health => web", "GET history/service/web => n1", "GET history/node/n1 => web"},
 
-	"session:read:n1":             {"GET session/info/" + testSessionID + " => n1", "GET session/node/n1 => n1", "GET session/list => n1"},
-	"session:write:n1":            {`PUT session/create {"NodeChecks":[]}`, "PUT session/renew/" + testSessionID, "PUT session/destroy/" + testSessionID},
+	"session:read:n1": {"GET session/info/" + testSessionID + " => n1", "GET session/node/n1 => n1", "GET session/list => n1"},
+	"session:write:n1": {`PUT session/create {"NodeChecks":[]}`,
+		"PUT session/renew/" + testSessionID, "PUT session/destroy/" + testSessionID},
 	"event:read:deploy":           {"GET event/list => deploy"},
 	"event:write:deploy":          {"PUT event/fire/deploy"},
 	"query:read:q":                {"GET query/" + testQueryID, "GET query/q/explain", "GET query => web"},
@@ -271,7 +299,8 @@ func TestFilteredListMatchesClusterWithoutHiddenObjects(t *testing.T) {
 		session/list session/node/c query event/list agent/services`)
 	for seed := range testdepth.Pick[uint64](4, 40, 40) {
 		rng, hidden, rules := rand.New(rand.NewPCG(seed, 0)), map[string]bool{}, ""
-		for _, object := range strings.Fields("node:a node:b service:a service:b key:a/a key:a/b key:b/a key:b/b session:c query:a query:b event:a event:b") {
+		for _, object := range strings.Fields(
+			"node:a node:b service:a service:b key:a/a key:a/b key:b/a key:b/b session:c query:a query:b event:a event:b") {
 			if hidden[object] = rng.IntN(3) == 0; hidden[object] {
 				rules += rulesFor([]string{strings.Replace(object, ":", ":deny:", 1)}, -1)
 			}
@@ -290,14 +319,16 @@ func TestFilteredListMatchesClusterWithoutHiddenObjects(t *testing.T) {
 			add(`PUT agent/service/register {"Name":"`+x+`"}`, "service:"+x)
 			for _, y := range []string{"a", "b"} {
 				add("PUT kv/"+x+"/"+y, "key:"+x+"/"+y)
-				add(fmt.Sprintf(`PUT catalog/register {"Node":%q,"SkipNodeUpdate":true,"Service":{"Service":%q},"Check":{"Name":%[2]q,"ServiceID":%[2]q}}`, x, y), "node:"+x, "service:"+y)
+				add(fmt.Sprintf(`PUT catalog/register {"Node":%q,"SkipNodeUpdate":true,"Service":{"Service":%q},"Check":{"Name":%[2]q,"ServiceID":%[2]q}}`, x, y),
+					"node:"+x, "service:"+y)
 			}
 		}
 		add(`PUT session/create {"Node":"c","NodeChecks":[]}`, "session:c")
 		full.grant("own", rules)
 		for _, path := range lists {
 			got, want := full.send("own", "GET "+path), visibleOnly.send("root", "GET "+path)
-			if got.Code != want.Code || sequenceNumbers.ReplaceAllString(got.Body.String(), "") != sequenceNumbers.ReplaceAllString(want.Body.String(), "") {
+			if got.Code != want.Code ||
+				sequenceNumbers.ReplaceAllString(got.Body.String(), "") != sequenceNumbers.ReplaceAllString(want.Body.String(), "") {
 				t.Fatalf("GET %s with rules\n%sgot %s, want %s", path, rules, got.Body, want.Body)
 			}
 		}
@@ -346,7 +377,8 @@ func TestBlockingQueryWakesWhenPolicyGrantsAccess(t *testing.T) {
 func TestUnauthorizedRequestsDoNotWriteToLog(t *testing.T) {
 	w := newACLWorld(t.Context(), false, false).bootstrap()
 	before := w.store.View()
-	for _, request := range []string{"PUT session/destroy/" + testSessionID, "DELETE query/" + testQueryID, "PUT acl/bootstrap", `PUT catalog/deregister {"Node":"n9"}`,
+	for _, request := range []string{"PUT session/destroy/" + testSessionID, "DELETE query/" + testQueryID,
+		"PUT acl/bootstrap", `PUT catalog/deregister {"Node":"n9"}`,
 		`POST query {"Service":{"Service":"web"}}`, `POST query {"Session":"` + testSessionID + `","Service":{"Service":"web"}}`} {
 		if rec := w.send("", request); w.store.View() != before {
 			t.Fatalf("anonymous %s changed the state: %d %s", request, rec.Code, rec.Body)

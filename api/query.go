@@ -25,9 +25,13 @@ const queryPath = "/v1/query/"
 // an ID, or by an ID or name and then /execute or /explain.
 func (a *API) queryRoutes() []route {
 	return []route{
-		{path: "/v1/query", audience: anyone, methods: []method{{"GET", "", perQueryRead, a.queryList}, {"POST", "", newQueryWrite, a.queryCreate}}},
+		{
+			path: "/v1/query", audience: anyone,
+			methods: []method{{"GET", "", perQueryRead, a.queryList}, {"POST", "", newQueryWrite, a.queryCreate}},
+		},
 		{path: queryPath, audience: anyone, missing: noQueryID, methods: []method{
-			{"GET", "near limit", queryRead, a.queryGet}, {"PUT", "", existingQueryWrite, a.queryUpdate}, {"DELETE", "", existingQueryWrite, a.queryDelete},
+			{"GET", "near limit", queryRead, a.queryGet}, {"PUT", "", existingQueryWrite, a.queryUpdate},
+			{"DELETE", "", existingQueryWrite, a.queryDelete},
 		}},
 	}
 }
@@ -74,7 +78,8 @@ func (a *API) queryDelete(c *call) (any, error) {
 	if err := a.checkQueryIDForWrite(c); err != nil {
 		return nil, err
 	}
-	return nil, queryWriteError(a.write(c, state.CatalogCommand(catalog.Command{Op: catalog.OpDeleteQuery, QueryID: c.pathArg})))
+	return nil, queryWriteError(a.write(c,
+		state.CatalogCommand(catalog.Command{Op: catalog.OpDeleteQuery, QueryID: c.pathArg})))
 }
 
 // checkQueryIDForWrite rejects an oversized query ID in the path and, with ACLs enabled,
@@ -158,7 +163,8 @@ func (a *API) queryExecute(c *call, name string) (any, error) {
 	if caller.May(acl.AllNodes) { // otherwise the ACLs may remove some of the instances drawn
 		origin.Limit = int(min(c.params.number("limit"), math.MaxInt32))
 	}
-	result := v.Catalog.Execute(q, origin, a.cfg.Elsewhere(token.NewContext(c.r.Context())), rand.New(rand.NewChaCha8(seed)))
+	result := v.Catalog.Execute(q, origin, a.cfg.Elsewhere(token.NewContext(c.r.Context())),
+		rand.New(rand.NewChaCha8(seed)))
 	if result.Datacenter == "" { // a remote datacenter has already applied its own ACLs
 		result.Instances = filterByACL(c, result.Instances, caller.MayReadInstance)
 	}
@@ -277,7 +283,8 @@ func (a *API) decodeQuery(c *call) (*catalog.Query, error) {
 	q := (*catalog.Query)(&body)
 	reqs := queryRequests(q, acl.Write)
 	if reqs == nil && c.caller != nil && c.caller.IsAnonymous() {
-		if session, _ := a.cfg.Store.View().KV.Session(q.Session, nil); session == nil { // anonymous callers must not fill the servers' memory
+		if session, _ := a.cfg.Store.View().KV.Session(q.Session, nil); session == nil {
+			// anonymous callers must not fill the servers' memory
 			reqs = append(reqs, acl.Query.Write(""))
 		}
 	}

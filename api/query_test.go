@@ -37,7 +37,8 @@ func TestQueryNearUsesOriginatingAgentAndClient(t *testing.T) {
 	}
 	for i := 1; i <= 3; i++ { // the coordinate of node n<i> has a height of i ms; n1 is the server
 		send("PUT", "/v1/catalog/register", fmt.Sprintf(`{"Node": "n%d", "Address": "10.0.0.%d", "Service": {"Service": "web"}}`, i, i))
-		send("PUT", "/v1/coordinate/update", fmt.Sprintf(`{"Node": "n%d", "Coord": {"Vec": [0,0,0,0,0,0,0,0], "Error": 1.5, "Height": 0.00%d}}`, i, i))
+		send("PUT", "/v1/coordinate/update",
+			fmt.Sprintf(`{"Node": "n%d", "Coord": {"Vec": [0,0,0,0,0,0,0,0], "Error": 1.5, "Height": 0.00%d}}`, i, i))
 	}
 	send("POST", "/v1/query", `{"Name": "agent", "Service": {"Service": "web", "Near": "_agent"}}`)
 	send("POST", "/v1/query", `{"Name": "ip", "Service": {"Service": "web", "Near": "_ip"}}`)

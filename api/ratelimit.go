@@ -34,7 +34,9 @@ func (a *API) SetRates(r Rates) {
 
 // errRateLimited rejects a request that exceeds the limit. The message matches
 // Consul's.
-var errRateLimited = &Error{http.StatusTooManyRequests, "rate limit exceeded, try again later or against a different server"}
+var errRateLimited = &Error{
+	http.StatusTooManyRequests, "rate limit exceeded, try again later or against a different server",
+}
 
 // admit returns an error if a request is over the limit.
 func (l *rateLimiter) admit(method string, now func() time.Time) error {
@@ -56,7 +58,8 @@ func (l *rateLimiter) counters() (list []Sample) {
 	}
 	for limit, b := range map[string]*bucket{"global/read": l.read, "global/write": l.write} {
 		if b != nil {
-			list = append(list, Count("consul.rpc.rate_limit.exceeded", b.exceeded.Load(), map[string]string{"limit_type": limit, "mode": mode}))
+			list = append(list, Count("consul.rpc.rate_limit.exceeded",
+				b.exceeded.Load(), map[string]string{"limit_type": limit, "mode": mode}))
 		}
 	}
 	return list

@@ -67,7 +67,8 @@ func isEmpty(v reflect.Value) bool {
 	case reflect.Invalid:
 		return true
 	case reflect.Slice, reflect.Map:
-		return v.Len() == 0 && v.Type() != reflect.TypeFor[rawValue]() // an empty raw value still means that the key exists
+		// an empty raw value still means that the key exists
+		return v.Len() == 0 && v.Type() != reflect.TypeFor[rawValue]()
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if !isEmpty(v.Field(i)) {
@@ -120,7 +121,8 @@ func (a *API) canServeStale(c *call) bool {
 
 // isDiscoveryPath reports whether path concerns nodes, services or checks.
 func isDiscoveryPath(path string) bool {
-	return strings.HasPrefix(path, "/v1/catalog/") || strings.HasPrefix(path, "/v1/health/") || strings.HasPrefix(path, queryPath)
+	return strings.HasPrefix(path, "/v1/catalog/") || strings.HasPrefix(path, "/v1/health/") ||
+		strings.HasPrefix(path, queryPath)
 }
 
 // evalBlocking runs eval on the latest view, and again whenever the data that eval read
@@ -151,7 +153,8 @@ func (a *API) evalBlocking(c *call, eval readFunc) (any, uint64, error) {
 		return w.changed, changed
 	})
 	if err == nil && !changed {
-		err = a.cfg.Store.Barrier(c.r.Context(), state.Stale) // the cluster may have been recovered without this server during the wait
+		// the cluster may have been recovered without this server during the wait
+		err = a.cfg.Store.Barrier(c.r.Context(), state.Stale)
 	}
 	if err == nil && !changed {
 		value, index = eval(a.cfg.Store.View(), nil) // the same result may now have a higher index
@@ -214,7 +217,8 @@ func (a *API) setReadHeaders(c *call, index uint64) {
 	knownLeader, age := a.cfg.Store.Contact()
 	h := c.w.Header()
 	values := []string{ // one allocation for all headers
-		strconv.FormatUint(max(index, 1), 10), strconv.FormatBool(knownLeader), strconv.FormatInt(age.Milliseconds(), 10), modeNames[c.mode],
+		strconv.FormatUint(max(index, 1), 10), strconv.FormatBool(knownLeader),
+		strconv.FormatInt(age.Milliseconds(), 10), modeNames[c.mode],
 	}
 	h["X-Consul-Index"], h["X-Consul-Knownleader"] = values[0:1:1], values[1:2:2]
 	h["X-Consul-Lastcontact"], h["X-Consul-Effective-Consistency"] = values[2:3:3], values[3:4:4]

@@ -43,7 +43,8 @@ func toRegistration(r *CatalogRegistration, datacenter string, warn func(...stri
 		if s.Service == "" {
 			return reg, Invalidf("Must provide service name: the field Service.Service is missing or empty")
 		}
-		if err := cmp.Or(checkPort(s.Port), checkAddresses(s.Address, s.TaggedAddresses), checkMeta(s.Meta)); err != nil {
+		if err := cmp.Or(checkPort(s.Port), checkAddresses(s.Address, s.TaggedAddresses),
+			checkMeta(s.Meta)); err != nil {
 			return reg, err
 		}
 		reg.Service = (*catalog.Service)(r.Service)

@@ -62,7 +62,9 @@ func toAPICheck(c *catalog.Check) Check {
 }
 
 func toServiceEntry(i catalog.Instance) ServiceEntry {
-	return ServiceEntry{Node: toAPINode(i.Node), Service: toAPIService(i.Service), Checks: mapSlice(i.Checks, toAPICheck)}
+	return ServiceEntry{
+		Node: toAPINode(i.Node), Service: toAPIService(i.Service), Checks: mapSlice(i.Checks, toAPICheck),
+	}
 }
 
 // mapSlice applies f to every element of in. The result is never nil, so an empty list

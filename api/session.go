@@ -25,9 +25,12 @@ const sessionCreatePath = "/v1/session/create"
 func (a *API) sessionRoutes() []route {
 	return []route{
 		{path: sessionCreatePath, audience: anyone, methods: put("", newSessionWrite, a.sessionCreate)},
-		{path: "/v1/session/destroy/", audience: anyone, putDeletes: true, missing: noSession, methods: put("", sessionWrite, a.sessionDestroy)},
-		{path: "/v1/session/renew/", audience: anyone, missing: noSession, methods: put("", sessionWrite, a.sessionRenew)},
-		{path: "/v1/session/info/", audience: anyone, missing: noSession, methods: get("", perSessionRead, a.sessionInfo)},
+		{path: "/v1/session/destroy/", audience: anyone, putDeletes: true, missing: noSession,
+			methods: put("", sessionWrite, a.sessionDestroy)},
+		{path: "/v1/session/renew/", audience: anyone, missing: noSession,
+			methods: put("", sessionWrite, a.sessionRenew)},
+		{path: "/v1/session/info/", audience: anyone, missing: noSession,
+			methods: get("", perSessionRead, a.sessionInfo)},
 		{path: "/v1/session/node/", audience: anyone, missing: noNode, methods: get("", perSessionRead, a.sessionNode)},
 		{path: "/v1/session/list", audience: anyone, methods: get("", perSessionRead, a.sessionList)},
 	}
@@ -63,7 +66,8 @@ func sessionNodeName(s *kv.Session) string {
 
 func toAPISession(s *kv.Session) Session {
 	return Session{
-		ID: s.ID, Name: s.Name, Node: sessionNodeName(s), LockDelay: s.LockDelay, Behavior: string(s.Behavior), TTL: formatTTL(s.TTL),
+		ID: s.ID, Name: s.Name, Node: sessionNodeName(s), LockDelay: s.LockDelay,
+		Behavior: string(s.Behavior), TTL: formatTTL(s.TTL),
 		NodeChecks: orEmpty(s.NodeChecks), ServiceChecks: s.ServiceChecks,
 		CreateIndex: s.CreateIndex, ModifyIndex: s.ModifyIndex,
 	}
@@ -83,7 +87,9 @@ func formatTTL(ttl time.Duration) string {
 
 // readableSessions returns the sessions that the caller may read.
 func readableSessions(c *call, all ...*kv.Session) []Session {
-	return mapSlice(filterByACL(c, all, func(s *kv.Session) bool { return c.caller.May(acl.Session.Read(sessionNodeName(s))) }), toAPISession)
+	return mapSlice(filterByACL(c, all, func(s *kv.Session) bool {
+		return c.caller.May(acl.Session.Read(sessionNodeName(s)))
+	}), toAPISession)
 }
 
 // sessionRequest is the body of /v1/session/create. Omitted fields are nil.
@@ -197,9 +203,11 @@ func (a *API) newSession(c *call, req sessionRequest) (*kv.Session, error) {
 	}
 	switch {
 	case session.Behavior != kv.BehaviorRelease && session.Behavior != kv.BehaviorDelete:
-		return nil, Invalidf("Invalid session behavior: %.40q is neither %q nor %q", req.Behavior, kv.BehaviorRelease, kv.BehaviorDelete)
+		return nil, Invalidf("Invalid session behavior: %.40q is neither %q nor %q",
+			req.Behavior, kv.BehaviorRelease, kv.BehaviorDelete)
 	case session.TTL != 0 && (session.TTL < a.cfg.SessionTTLMin || session.TTL > kv.MaxSessionTTL):
-		return nil, Invalidf("Invalid Session TTL '%v', must be between [%v=%v]", session.TTL, a.cfg.SessionTTLMin, kv.MaxSessionTTL)
+		return nil, Invalidf("Invalid Session TTL '%v', must be between [%v=%v]",
+			session.TTL, a.cfg.SessionTTLMin, kv.MaxSessionTTL)
 	}
 	return session, nil
 }

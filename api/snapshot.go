@@ -44,7 +44,10 @@ func (a *API) snapshotSave(c *call) (any, error) {
 		c.warn("this server has not had a leader since it started; the snapshot does not include writes made while it was down")
 	}
 	servers, index := a.cfg.Store.RaftServers()
-	meta := archive.Meta{ID: fmt.Sprintf("%d-%d", v.Term, v.ClientIndex()), Index: v.ClientIndex(), Term: v.Term, ConfigurationIndex: index}
+	meta := archive.Meta{
+		ID: fmt.Sprintf("%d-%d", v.Term, v.ClientIndex()), Index: v.ClientIndex(),
+		Term: v.Term, ConfigurationIndex: index,
+	}
 	switch format := c.params.text("format"); {
 	case format != "" && format != "1":
 		return nil, Invalidf("Invalid format %q: use 1 for the first release's format, or omit the parameter", format)
@@ -57,7 +60,8 @@ func (a *API) snapshotSave(c *call) (any, error) {
 		if s.Voter {
 			suffrage = 0
 		}
-		meta.Configuration.Servers = append(meta.Configuration.Servers, archive.Server{Suffrage: suffrage, ID: s.ID, Address: s.Address})
+		meta.Configuration.Servers = append(meta.Configuration.Servers,
+			archive.Server{Suffrage: suffrage, ID: s.ID, Address: s.Address})
 	}
 	if c.params.flag("no-history") || c.params.text("format") == "1" { // older releases cannot read it
 		v = v.WithoutHistory()
@@ -81,7 +85,9 @@ const (
 // write performs the restore. If snapshotRestore returns an error, nothing has changed,
 // unless the outcome of that final write is unknown.
 func (a *API) snapshotRestore(c *call) (any, error) {
-	target := state.RestoreTarget{Datacenter: a.cfg.Datacenter, Secondary: a.cfg.Access != nil && a.cfg.Access.IsSecondary()}
+	target := state.RestoreTarget{
+		Datacenter: a.cfg.Datacenter, Secondary: a.cfg.Access != nil && a.cfg.Access.IsSecondary(),
+	}
 	u := newUpload(a.cfg.Store.Level(), target, a.cfg.Seed())
 	var restoreErr error
 	_, err := archive.Scan(c.r.Body, func(saved io.Reader, size int64) error {
@@ -140,7 +146,10 @@ func newUpload(level state.Level, target state.RestoreTarget, random [32]byte) *
 	// Set the lowest bit, because 0 is not a valid upload ID.
 	u := &upload{id: binary.LittleEndian.Uint64(random[:])>>1 | 1, checksum: sha256.New(), level: level}
 	if level < state.BackupLevel {
-		u.begin, u.chunk, u.commit, u.abort = state.BeginRestoreCommand, state.RestoreChunkCommand, state.CommitRestoreCommand, state.AbortRestoreCommand
+		u.begin = state.BeginRestoreCommand
+		u.chunk = state.RestoreChunkCommand
+		u.commit = state.CommitRestoreCommand
+		u.abort = state.AbortRestoreCommand
 		return u
 	}
 	u.chunk, u.complete, u.abort = state.BackupChunkCommand, state.CompleteBackupCommand, state.AbortBackupCommand
@@ -270,7 +279,8 @@ func restoreNotes(res state.Result, level state.Level, before *state.View) (note
 // aclDisabledNotes returns a warning if the restored state contains tokens but ACLs are
 // disabled.
 func (a *API) aclDisabledNotes(c *call) []state.Note {
-	if a.cfg.Access != nil || a.cfg.Store.Barrier(c.r.Context(), state.Default) != nil || !a.cfg.Store.View().ACL.WasModified() {
+	if a.cfg.Access != nil || a.cfg.Store.Barrier(c.r.Context(), state.Default) != nil ||
+		!a.cfg.Store.View().ACL.WasModified() {
 		return nil
 	}
 	return []state.Note{{What: "the state contains tokens, but ACLs are disabled on this server: anyone can read all data and get the token secrets from a snapshot. Enable ACLs"}}
@@ -287,7 +297,9 @@ func (c *call) reportRestore(notes []state.Note) {
 	h := c.w.Header()
 	h.Set(header.RestoreNotes, strconv.Itoa(len(notes)))
 	if excess := len(notes) - maxRestoreNotes; excess > 0 { // drop import notes, which come first
-		notes = append(notes[excess:], state.Note{What: fmt.Sprintf("%d more notes: 'praetor snapshot inspect' lists them", excess)})
+		notes = append(notes[excess:], state.Note{
+			What: fmt.Sprintf("%d more notes: 'praetor snapshot inspect' lists them", excess),
+		})
 	}
 	for _, n := range notes {
 		h.Add("Warning", warningHeader(n.String()))

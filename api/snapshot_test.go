@@ -174,7 +174,8 @@ func TestRestoreReportsLockedKeys(t *testing.T) {
 
 		w := do("PUT", "/v1/snapshot", backup)
 		report := strings.Join(w.Header().Values("Warning"), "\n")
-		if !strings.Contains(report, want) || !strings.Contains(report, `\"leader\"`) || strings.Contains(report, "older release") != older || w.Body.Len() > 0 {
+		if !strings.Contains(report, want) || !strings.Contains(report, `\"leader\"`) ||
+			strings.Contains(report, "older release") != older || w.Body.Len() > 0 {
 			t.Errorf("older=%v: body %q, report:\n%s", older, w.Body, report)
 		}
 		if got := do("GET", "/v1/kv/leader?raw", "").Body.String(); got != value || older && store.View().Level > state.ACLLevel {

@@ -14,10 +14,16 @@ import (
 func TestBlockingQueryIgnoresInvisibleChanges(t *testing.T) {
 	type write struct{ path, body string }
 	service := func(id, tag, port string) write {
-		return write{"/v1/catalog/register", `{"Node":"n1","Address":"10.0.0.1","Service":{"ID":"` + id + `","Service":"web","Tags":["` + tag + `"],"Port":` + port + `}}`}
+		return write{
+			"/v1/catalog/register", `{"Node":"n1","Address":"10.0.0.1","Service":{"ID":"` + id + `","Service":"web","Tags":["` +
+				tag + `"],"Port":` + port + `}}`,
+		}
 	}
 	check := func(serviceID, status, output string) write {
-		return write{"/v1/catalog/register", `{"Node":"n1","Address":"10.0.0.1","Check":{"Name":"of-` + serviceID + `","ServiceID":"` + serviceID + `","Status":"` + status + `","Output":"` + output + `"}}`}
+		return write{
+			"/v1/catalog/register", `{"Node":"n1","Address":"10.0.0.1","Check":{"Name":"of-` + serviceID + `","ServiceID":"` + serviceID +
+				`","Status":"` + status + `","Output":"` + output + `"}}`,
+		}
 	}
 	setup := []write{
 		{"/v1/kv/dir/a", "1"}, {"/v1/catalog/register", `{"Node":"n2","Address":"10.0.0.2","NodeMeta":{"rack":"b"}}`},

@@ -30,7 +30,8 @@ const unresponsiveAfter = 3 * time.Second
 
 func (a *API) diagnosisRoutes() []route {
 	return []route{
-		{path: "/v1/agent/status", audience: anyone, local: true, crossDC: true, resolvesToken: true, methods: get("service", perInstanceRead, a.agentStatus)},
+		{path: "/v1/agent/status", audience: anyone, local: true, crossDC: true, resolvesToken: true,
+			methods: get("service", perInstanceRead, a.agentStatus)},
 	}
 }
 

@@ -83,7 +83,9 @@ func (rc *routeCoverage) newRunner(t *testing.T, connect connector) func(script.
 }
 
 // runRow runs a "good", "missing" or "bad" command and returns its output.
-func (rc *routeCoverage) runRow(t *testing.T, w *world, c script.Command, method, target string, route api.Route, lastDownload *string) string {
+func (rc *routeCoverage) runRow(
+	t *testing.T, w *world, c script.Command, method, target string, route api.Route, lastDownload *string,
+) string {
 	send := func(target string) (*httptest.ResponseRecorder, string) {
 		w.store.Modes() // discard the barriers of earlier requests
 		rec := httptest.NewRecorder()

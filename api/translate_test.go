@@ -19,7 +19,9 @@ func TestTranslationIgnoresStaleNodeDatacenter(t *testing.T) {
 	newAPI("old").ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("PUT", "/v1/catalog/register",
 		strings.NewReader(`{"Node": "db", "Address": "10.0.0.1", "TaggedAddresses": {"wan": "192.0.2.1"}, "Service": {"Service": "db"}}`)))
 	for clientDC, want := range map[string]string{"new": "10.0.0.1", "old": "192.0.2.1"} {
-		for _, path := range []string{"catalog/nodes", "catalog/node/db", "catalog/node-services/db", "catalog/service/db", "health/service/db"} {
+		for _, path := range []string{
+			"catalog/nodes", "catalog/node/db", "catalog/node-services/db", "catalog/service/db", "health/service/db",
+		} {
 			w := httptest.NewRecorder()
 			api.TranslateAddresses(clientDC, newAPI("new")).ServeHTTP(w, httptest.NewRequest("GET", "/v1/"+path, nil))
 			if !strings.Contains(w.Body.String(), `"Address":"`+want+`"`) {

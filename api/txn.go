@@ -146,7 +146,8 @@ func (c *call) txnOutcomeResponse(out state.Outcome) any {
 			return txnError{e.Op, e.What}
 		})}}
 	}
-	return txnResponse{Results: mapSlice(filterByACL(c, out.Results, c.canReadResult), func(r state.OpResult) txnResult {
+	return txnResponse{Results: mapSlice(filterByACL(c, out.Results,
+		c.canReadResult), func(r state.OpResult) txnResult {
 		res := txnResult{KV: r.Entry}
 		switch {
 		case r.Node != nil:
@@ -199,7 +200,8 @@ func (a *API) parseOperation(op *txnOp, warn func(...string)) (state.Operation, 
 	}
 	out := state.Operation{Verb: verb, Index: index}
 	if a.checkDatacenter(reg.Datacenter) != nil {
-		return out, Invalidf("A transaction cannot span datacenters: specify %.40q in ?dc=, not in an operation", reg.Datacenter)
+		return out, Invalidf("A transaction cannot span datacenters: specify %.40q in ?dc=, not in an operation",
+			reg.Datacenter)
 	}
 	if verb == state.VerbSet || verb == state.VerbCAS {
 		row, err := toRegistration(&reg, a.cfg.Datacenter, warn)
@@ -215,7 +217,9 @@ func (a *API) parseOperation(op *txnOp, warn func(...string)) (state.Operation, 
 // size of the value in bytes.
 func (k *txnKV) toOperation(maxValue int) (state.Operation, error) {
 	verb, ok := state.ParseVerb(k.Verb, true)
-	op := state.Operation{Verb: verb, Index: k.Index, Entry: &kv.Entry{Key: k.Key, Value: k.Value, Flags: k.Flags, Session: k.Session}}
+	op := state.Operation{
+		Verb: verb, Index: k.Index, Entry: &kv.Entry{Key: k.Key, Value: k.Value, Flags: k.Flags, Session: k.Session},
+	}
 	isTree := verb == state.VerbGetTree || verb == state.VerbDeleteTree
 	switch {
 	case !ok:
@@ -246,10 +250,14 @@ func (op *txnOp) registration() (reg CatalogRegistration, index uint64, verb str
 		}, n.ModifyIndex, op.Node.Verb
 	case op.Service != nil:
 		s := &op.Service.Service
-		return CatalogRegistration{Node: op.Service.Node, SkipNodeUpdate: true, Service: s}, s.ModifyIndex, op.Service.Verb
+		return CatalogRegistration{
+			Node: op.Service.Node, SkipNodeUpdate: true, Service: s,
+		}, s.ModifyIndex, op.Service.Verb
 	}
 	c := op.Check.Check
-	return CatalogRegistration{Node: c.Node, SkipNodeUpdate: true, Checks: []CatalogCheckBody{c}}, c.ModifyIndex, op.Check.Verb
+	return CatalogRegistration{
+		Node: c.Node, SkipNodeUpdate: true, Checks: []CatalogCheckBody{c},
+	}, c.ModifyIndex, op.Check.Verb
 }
 
 // rowKey validates an operation that only identifies a node, service or check, such as

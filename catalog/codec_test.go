@@ -66,7 +66,11 @@ func TestCommandsRoundTrip(t *testing.T) {
 			Service: "s", Failover: QueryFailover{Targets: []QueryTarget{{Peer: "p"}, {Datacenter: "d"}}},
 		}}},
 		{Op: OpDeleteQuery, QueryID: "i"},
-		{Op: OpUpdateCoordinates, Coordinates: []Coordinate{{"n1", coordinate.Origin()}, {"n2", coordinate.Coordinate{Error: 1, Height: 2, Adjustment: -3}}}},
+		{
+			Op: OpUpdateCoordinates, Coordinates: []Coordinate{
+				{"n1", coordinate.Origin()}, {"n2", coordinate.Coordinate{Error: 1, Height: 2, Adjustment: -3}},
+			},
+		},
 	} {
 		b := AppendCommand(nil, c)
 		got, err := DecodeCommand(b)
@@ -108,11 +112,22 @@ func TestDecodeCommandRejectsInvalidInput(t *testing.T) {
 		{"too many tags", register(func(r *Registration) { r.Service.Tags = make([]string, MaxTags+1) }), wire.ErrTooLong},
 		{"too many checks", register(func(r *Registration) { r.Checks = make([]Check, MaxChecks+1) }), wire.ErrTooLong},
 		{"unsorted map keys", swapped, wire.ErrValue},
-		{"a NaN coordinate", AppendCommand(nil, Command{Op: OpUpdateCoordinates, Coordinates: []Coordinate{{"n", coordinate.Coordinate{Height: math.NaN()}}}}), wire.ErrValue},
-		{"a long regular expression", AppendCommand(nil, Command{Op: OpCreateQuery, Query: &Query{Template: QueryTemplate{Regexp: strings.Repeat("a", MaxRegexp+1)}}}), wire.ErrTooLong},
+		{
+			"a NaN coordinate", AppendCommand(nil, Command{
+				Op: OpUpdateCoordinates, Coordinates: []Coordinate{{"n", coordinate.Coordinate{Height: math.NaN()}}},
+			}), wire.ErrValue,
+		},
+		{
+			"a long regular expression", AppendCommand(nil, Command{
+				Op: OpCreateQuery, Query: &Query{Template: QueryTemplate{Regexp: strings.Repeat("a", MaxRegexp+1)}},
+			}), wire.ErrTooLong,
+		},
 		{"too many targets", AppendCommand(nil, Command{Op: OpCreateQuery, Query: &Query{Service: ServiceQuery{
 			Failover: QueryFailover{Targets: make([]QueryTarget, MaxTags+1)}}}}), wire.ErrTooLong},
-		{"too many coordinates", AppendCommand(nil, Command{Op: OpUpdateCoordinates, Coordinates: make([]Coordinate, MaxCoordinates+1)}), wire.ErrTooLong},
+		{
+			"too many coordinates", AppendCommand(nil, Command{Op: OpUpdateCoordinates, Coordinates: make([]Coordinate, MaxCoordinates+1)}),
+			wire.ErrTooLong,
+		},
 	} {
 		if _, err := DecodeCommand(tc.in); !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
@@ -201,7 +216,8 @@ func populatedState(t *testing.T) *State {
 	txn.Apply(81, Command{Op: OpUpdateCoordinates, Coordinates: []Coordinate{{nodes[0].Node, coordinate.Origin()}}})
 	txn.Apply(82, Command{Op: OpReap, UpTo: 70})
 	s = txn.Commit()
-	if s.queries.Len() == 0 || s.coordinates.Len() == 0 || s.nodes.Len() == 0 || s.services.Len() == 0 || s.checks.Len() == 0 || s.marks.tombs.Len() == 0 || s.marks.floor == 0 {
+	if s.queries.Len() == 0 || s.coordinates.Len() == 0 || s.nodes.Len() == 0 || s.services.Len() == 0 || s.checks.Len() == 0 ||
+		s.marks.tombs.Len() == 0 || s.marks.floor == 0 {
 		t.Fatal("a table is empty")
 	}
 	return s

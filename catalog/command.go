@@ -80,7 +80,9 @@ func DecodeCommand(b []byte) (Command, error) {
 	case OpRegister:
 		c.Registration = decodeRegistration(r, version)
 	case OpDeregister:
-		c.Deregistration = Deregistration{Node: r.String(MaxName), ServiceID: r.String(MaxName), CheckID: r.String(MaxName)}
+		c.Deregistration = Deregistration{
+			Node: r.String(MaxName), ServiceID: r.String(MaxName), CheckID: r.String(MaxName),
+		}
 	case OpReap:
 		c.UpTo = r.Uvarint()
 	case OpUpdateCoordinates:

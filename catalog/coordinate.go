@@ -40,7 +40,8 @@ func (s *State) Coordinate(node string, w *radix.Waiter) (*Coordinate, uint64) {
 func (t *Txn) updateCoordinates(list []Coordinate) error {
 	for _, c := range list {
 		if !c.Coord.Valid() {
-			return fmt.Errorf("%w: the coordinate of %q is not finite or is out of range", ErrInvalid, abbreviate(c.Node))
+			return fmt.Errorf("%w: the coordinate of %q is not finite or is out of range",
+				ErrInvalid, abbreviate(c.Node))
 		}
 	}
 	seen := map[string]bool{} // never iterated, so map order cannot affect the state

@@ -70,7 +70,8 @@ func decodeService(r *wire.Reader) Service {
 
 // appendCheck omits the fields that are copied from the check's service.
 func appendCheck(dst []byte, c *Check) []byte {
-	return appendFields(dst, c.Node, c.CheckID, c.Name, c.Status, c.Notes, c.Output, c.ServiceID, c.Type, c.Interval, c.Timeout)
+	return appendFields(dst, c.Node, c.CheckID, c.Name, c.Status, c.Notes,
+		c.Output, c.ServiceID, c.Type, c.Interval, c.Timeout)
 }
 
 func decodeCheck(r *wire.Reader) Check {
@@ -115,8 +116,10 @@ func decodeQuery(r *wire.Reader) Query {
 		Token:    r.String(MaxName),
 		Template: QueryTemplate{Type: r.String(MaxName), Regexp: r.String(MaxRegexp), RemoveEmptyTags: r.Bool()},
 		Service: ServiceQuery{
-			Service:        r.String(MaxName),
-			Failover:       QueryFailover{NearestN: int(r.Varint()), Datacenters: decodeStrings(r), Targets: decodeTargets(r)},
+			Service: r.String(MaxName),
+			Failover: QueryFailover{
+				NearestN: int(r.Varint()), Datacenters: decodeStrings(r), Targets: decodeTargets(r),
+			},
 			OnlyPassing:    r.Bool(),
 			IgnoreCheckIDs: decodeStrings(r),
 			Near:           r.String(MaxName),

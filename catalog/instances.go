@@ -57,7 +57,9 @@ func (trees *instanceTrees) count(service string) (n int) {
 }
 
 func (t *Txn) instanceTrees() *instanceTrees {
-	return &instanceTrees{t.instances[passingTree].Tree(), t.instances[warningTree].Tree(), t.instances[criticalTree].Tree()}
+	return &instanceTrees{
+		t.instances[passingTree].Tree(), t.instances[warningTree].Tree(), t.instances[criticalTree].Tree(),
+	}
 }
 
 // setInstance stores i under key, or removes the instance with that key if i is nil. It
@@ -204,5 +206,6 @@ func compareInstances(a, b Instance) int {
 			return c
 		}
 	}
-	return cmp.Or(strings.Compare(foldName(a.Node.Node), foldName(b.Node.Node)), strings.Compare(a.Service.ID, b.Service.ID))
+	return cmp.Or(strings.Compare(foldName(a.Node.Node), foldName(b.Node.Node)),
+		strings.Compare(a.Service.ID, b.Service.ID))
 }

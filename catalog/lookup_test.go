@@ -14,7 +14,9 @@ func txnWithNodes(t *testing.T, ids map[string]string) *Txn {
 	t.Helper()
 	txn := New().Txn()
 	for _, id := range sortedKeys(ids) {
-		if err := txn.Apply(1, Command{Op: OpRegister, Registration: Registration{Node: Node{ID: id, Node: ids[id], Address: "10.0.0.1"}}}); err != nil {
+		if err := txn.Apply(1, Command{
+			Op: OpRegister, Registration: Registration{Node: Node{ID: id, Node: ids[id], Address: "10.0.0.1"}},
+		}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -60,7 +62,11 @@ func TestTxnNodePrefersIDToName(t *testing.T) {
 func TestTakeLossesReportsRemovalsAndCriticalChecks(t *testing.T) {
 	txn := txnWithNodes(t, map[string]string{"ab1": "n1", "ab2": "N2"})
 	check := func(status string) Command {
-		return Command{Op: OpRegister, Registration: Registration{Node: Node{Node: "n2", Address: "10.0.0.1"}, Checks: []Check{{CheckID: "c", Status: status}}}}
+		return Command{
+			Op: OpRegister, Registration: Registration{
+				Node: Node{Node: "n2", Address: "10.0.0.1"}, Checks: []Check{{CheckID: "c", Status: status}},
+			},
+		}
 	}
 	for _, step := range []struct {
 		cmd  Command

@@ -143,7 +143,8 @@ func (t *Txn) createQuery(q *Query) error {
 		return fmt.Errorf("register query %q: %w: a query with this ID already exists", q.ID, ErrConflict)
 	}
 	if holder, taken := t.names.Get(foldName(q.ID)); taken {
-		return fmt.Errorf("register query %q: %w: the ID is the name of the query with ID %s", q.ID, ErrConflict, holder)
+		return fmt.Errorf("register query %q: %w: the ID is the name of the query with ID %s",
+			q.ID, ErrConflict, holder)
 	}
 	next := *q
 	next.CreateIndex, next.ModifyIndex = t.index, t.index
@@ -211,7 +212,8 @@ func (t *Txn) checkQuery(q *Query) error {
 		holder, taken = foldName(p.query.ID), true
 	}
 	if taken && holder != foldName(q.ID) {
-		return fmt.Errorf("register query %q: %w: the name is taken by the query with ID %s", q.Name, ErrConflict, holder)
+		return fmt.Errorf("register query %q: %w: the name is taken by the query with ID %s",
+			q.Name, ErrConflict, holder)
 	}
 	return nil
 }
@@ -265,7 +267,9 @@ func (q *Query) Validate() error {
 		validateLength("Template.Regexp", q.Template.Regexp, MaxRegexp),
 		q.Service.validate(),
 	)
-	_, fieldErr := q.Service.mapStrings(func(s string) (string, error) { return s, validateOptionalName("field of Service", s) })
+	_, fieldErr := q.Service.mapStrings(func(s string) (string, error) {
+		return s, validateOptionalName("field of Service", s)
+	})
 	err = cmp.Or(err, fieldErr)
 	switch ttl, isDuration := q.DNS.Lifetime(); {
 	case err != nil:

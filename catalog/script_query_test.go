@@ -83,7 +83,9 @@ func scriptQuery(c script.Command) *Query {
 		},
 	}
 	if c.Has("template") {
-		q.Template = QueryTemplate{Type: NamePrefixMatch, Regexp: strings.TrimPrefix(c.Named["template"], "-"), RemoveEmptyTags: c.Has("remove-empty")}
+		q.Template = QueryTemplate{
+			Type: NamePrefixMatch, Regexp: strings.TrimPrefix(c.Named["template"], "-"), RemoveEmptyTags: c.Has("remove-empty"),
+		}
 	}
 	return q
 }

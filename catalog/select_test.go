@@ -72,7 +72,8 @@ func TestIndexedReadsMatchScan(t *testing.T) {
 		drawn := where(want, func(i Instance) bool {
 			return slices.ContainsFunc(sample.Instances, func(j Instance) bool { return j.Service == i.Service })
 		})
-		check("Sample", []any{len(sample.Instances), len(drawn), sample.Partial || len(want) <= 2}, []any{min(2, len(want)), min(2, len(want)), true})
+		check("Sample", []any{len(sample.Instances), len(drawn), sample.Partial || len(want) <= 2},
+			[]any{min(2, len(want)), min(2, len(want)), true})
 
 		got, newest := s.InstancesWithMeta(f.NodeMeta, nil)
 		check("InstancesWithMeta", got, where(all, func(i Instance) bool { return i.Node.HasMeta(f.NodeMeta) }))
@@ -217,7 +218,9 @@ func TestSampleIsUniform(t *testing.T) {
 		txn.Apply(uint64(i+1), c)
 	}
 	s, rng := txn.Commit(), rand.New(rand.NewPCG(5, 5))
-	for _, f := range []Filter{{Health: NotCritical}, {Health: NotCritical, Tags: []string{"even"}}, {Health: AllPassing, Tags: []string{"even"}}} {
+	for _, f := range []Filter{
+		{Health: NotCritical}, {Health: NotCritical, Tags: []string{"even"}}, {Health: AllPassing, Tags: []string{"even"}},
+	} {
 		matches, _ := s.Select("web", f, nil)
 		counts := map[*Node]float64{}
 		for range rounds {

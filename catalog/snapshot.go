@@ -45,7 +45,10 @@ func (s *State) write(w io.Writer) {
 	}
 	buf := append([]byte(snapshotMagic), snapshotVersion)
 	buf = wire.AppendUvarint(buf, s.marks.floor)
-	for _, n := range []int{s.nodes.Len(), s.services.Len(), s.checks.Len(), s.marks.live.Len(), s.marks.tombs.Len(), s.coordinates.Len(), s.queries.Len()} {
+	for _, n := range []int{
+		s.nodes.Len(), s.services.Len(), s.checks.Len(), s.marks.live.Len(),
+		s.marks.tombs.Len(), s.coordinates.Len(), s.queries.Len(),
+	} {
 		buf = wire.AppendUvarint(buf, uint64(n))
 	}
 	buf = writeFrame(buf)
@@ -119,9 +122,13 @@ func (l *loader) readHeader() (h header) {
 		v := r.Byte()
 		l.version = v
 		if v < 1 || v > snapshotVersion {
-			r.Fail(fmt.Errorf("%w: snapshot version %d, this server supports versions 1 to %d", wire.ErrNewer, v, snapshotVersion))
+			r.Fail(fmt.Errorf("%w: snapshot version %d, this server supports versions 1 to %d",
+				wire.ErrNewer, v, snapshotVersion))
 		}
-		h = header{floor: r.Uvarint(), nodes: r.Uvarint(), services: r.Uvarint(), checks: r.Uvarint(), live: r.Uvarint(), tombs: r.Uvarint()}
+		h = header{
+			floor: r.Uvarint(), nodes: r.Uvarint(), services: r.Uvarint(), checks: r.Uvarint(),
+			live: r.Uvarint(), tombs: r.Uvarint(),
+		}
 		if v > 1 {
 			h.coordinates = r.Uvarint()
 		}

@@ -47,13 +47,15 @@ func (r Registration) Validate() error {
 		}
 	}
 	if len(r.Checks) > MaxChecks {
-		return fmt.Errorf("register node %q: %w: %d checks, limit is %d", abbreviate(r.Node.Node), ErrInvalid, len(r.Checks), MaxChecks)
+		return fmt.Errorf("register node %q: %w: %d checks, limit is %d",
+			abbreviate(r.Node.Node), ErrInvalid, len(r.Checks), MaxChecks)
 	}
 	for i := range r.Checks {
 		c := &r.Checks[i]
 		err := c.validate()
 		if err == nil && foldName(c.Node) != foldName(r.Node.Node) {
-			err = fmt.Errorf("%w: check belongs to node %q, not %q", ErrInvalid, abbreviate(c.Node), abbreviate(r.Node.Node))
+			err = fmt.Errorf("%w: check belongs to node %q, not %q",
+				ErrInvalid, abbreviate(c.Node), abbreviate(r.Node.Node))
 		}
 		if err != nil {
 			return fmt.Errorf("register check %q: %w", abbreviate(c.CheckID), err)
@@ -91,7 +93,8 @@ func (s *Service) validate() error {
 	}
 	for _, k := range sortedKeys(s.TaggedAddresses) {
 		a := s.TaggedAddresses[k]
-		err = cmp.Or(err, validateName("tagged address", k), validateLength("tagged address", a.Address, MaxName), validateUint16("tagged port", a.Port))
+		err = cmp.Or(err, validateName("tagged address", k), validateLength("tagged address", a.Address, MaxName),
+			validateUint16("tagged port", a.Port))
 	}
 	if err == nil && s.Weights.Passing == 0 {
 		err = fmt.Errorf("%w: the passing weight must not be 0", ErrInvalid)
@@ -112,7 +115,8 @@ func (c *Check) validate() error {
 		validateLength("definition", c.Definition, MaxText),
 	)
 	if err == nil && c.Status != Passing && c.Status != Warning && c.Status != Critical {
-		err = fmt.Errorf("%w: status %q is not %s, %s or %s", ErrInvalid, abbreviate(c.Status), Passing, Warning, Critical)
+		err = fmt.Errorf("%w: status %q is not %s, %s or %s",
+			ErrInvalid, abbreviate(c.Status), Passing, Warning, Critical)
 	}
 	return err
 }

@@ -52,7 +52,9 @@ func (c dcClient) endpoints(desc string) (found []string) {
 	var all []string
 	for _, rr := range r.Answer {
 		srv := rr.(*dns.SRV)
-		glue := answerData(&dns.Msg{Answer: slices.DeleteFunc(slices.Clone(r.Extra), func(rr dns.RR) bool { return rr.Header().Name != srv.Target })})
+		glue := answerData(&dns.Msg{
+			Answer: slices.DeleteFunc(slices.Clone(r.Extra), func(rr dns.RR) bool { return rr.Header().Name != srv.Target }),
+		})
 		if ips := c.ips(srv.Target); !slices.Equal(ips, glue) {
 			c.t.Errorf("%s: %s resolves to %v, but the additional records are %v", desc, srv.Target, ips, glue)
 		}
@@ -65,7 +67,8 @@ func (c dcClient) endpoints(desc string) (found []string) {
 	}
 	for _, ip := range all {
 		reverse, _ := dns.ReverseAddr(ip)
-		if names := answerData(dcClient{c.t, c.src, "dc2", false}.query(reverse, dns.TypePTR)); len(names) != 1 || !slices.Contains(c.ips(names[0]), ip) {
+		if names := answerData(dcClient{c.t, c.src, "dc2", false}.query(reverse, dns.TypePTR)); len(names) != 1 ||
+			!slices.Contains(c.ips(names[0]), ip) {
 			c.t.Errorf("%s: the PTR of %s is %v, want one name that resolves back to it", desc, ip, names)
 		}
 	}
@@ -108,7 +111,8 @@ func TestAllRecordTypesAgreeForEveryTaggedAddress(t *testing.T) {
 				}
 				remote := dcClient{t, src, "dc1", true}.endpoints(desc)
 				httpAddr := address.OfService(serviceAddr, 80, s.TaggedAddresses, true).Main
-				if httpAddr.Address != "" && !slices.Contains(remote, netip.AddrPortFrom(netip.MustParseAddr(httpAddr.Address), uint16(httpAddr.Port)).String()) {
+				if httpAddr.Address != "" &&
+					!slices.Contains(remote, netip.AddrPortFrom(netip.MustParseAddr(httpAddr.Address), uint16(httpAddr.Port)).String()) {
 					t.Errorf("%s: HTTP returns %v, but DNS returns %v", desc, httpAddr, remote)
 				}
 			}

@@ -81,7 +81,9 @@ func BenchmarkReplyBaseline(b *testing.B) {
 			r := new(dns.Msg).SetReply(q)
 			r.Compress = true
 			for i, target := range targets {
-				r.Answer = append(r.Answer, &dns.SRV{Hdr: header(q.Question[0].Name, dns.TypeSRV, 0), Priority: 1, Weight: 1, Port: 80, Target: target})
+				r.Answer = append(r.Answer, &dns.SRV{
+					Hdr: header(q.Question[0].Name, dns.TypeSRV, 0), Priority: 1, Weight: 1, Port: 80, Target: target,
+				})
 				r.Extra = append(r.Extra, &dns.A{Hdr: header(target, dns.TypeA, 0), A: []byte{10, 0, 0, byte(i)}})
 			}
 			return r

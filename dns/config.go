@@ -151,7 +151,8 @@ func canonicalZone(key, name string) (string, error) {
 		return "", fmt.Errorf("dns: %s %q is not a valid zone name", key, name)
 	}
 	if len(zone) > maxZoneLen {
-		return "", fmt.Errorf("dns: %s is %d bytes long; the limit is %d, to leave room for names in the zone", key, len(zone), maxZoneLen)
+		return "", fmt.Errorf("dns: %s is %d bytes long; the limit is %d, to leave room for names in the zone",
+			key, len(zone), maxZoneLen)
 	}
 	return zone, nil
 }

@@ -72,7 +72,9 @@ func (h *Handler) Reply(ctx context.Context, rng *rand.Rand, q *dns.Msg, transpo
 
 // ReplyTo is like Reply but takes the client's address, which a prepared query may use
 // to sort instances. The zero Addr means that the address is unknown.
-func (h *Handler) ReplyTo(ctx context.Context, rng *rand.Rand, q *dns.Msg, transport Transport, from netip.Addr) *dns.Msg {
+func (h *Handler) ReplyTo(
+	ctx context.Context, rng *rand.Rand, q *dns.Msg, transport Transport, from netip.Addr,
+) *dns.Msg {
 	if q.Response {
 		return nil
 	}

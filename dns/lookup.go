@@ -127,7 +127,9 @@ func (l *lookup) nameServers(ctx context.Context) ([]record, error) {
 			name, ips = addrFQDN(first, dc, l.zone), [2]netip.Addr{first}
 		}
 		rr := &dns.NS{Hdr: header(l.owner, dns.TypeNS, ttl), Ns: name}
-		found = append(found, record{answer: []dns.RR{rr}, addrs: l.targetAddrs(ctx, endpoint{target: name, ips: ips}, ttl)})
+		found = append(found, record{
+			answer: []dns.RR{rr}, addrs: l.targetAddrs(ctx, endpoint{target: name, ips: ips}, ttl),
+		})
 	}
 	if len(found) == 0 {
 		return l.selfAsNameServer(ttl), nil

@@ -78,7 +78,9 @@ func TestPreparedQuerySortsByDistance(t *testing.T) {
 	}
 	for i := 1; i <= 4; i++ {
 		n := catalog.Node{Node: fmt.Sprint("n", i), Address: fmt.Sprint("10.0.0.", i)}
-		apply(catalog.Command{Op: catalog.OpRegister, Registration: catalog.Registration{Node: n, Service: &catalog.Service{Service: "web", Port: i}}})
+		apply(catalog.Command{
+			Op: catalog.OpRegister, Registration: catalog.Registration{Node: n, Service: &catalog.Service{Service: "web", Port: i}},
+		})
 		coord := coordinate.Origin()
 		coord.Height = float64(i) / 1000
 		apply(catalog.Command{Op: catalog.OpUpdateCoordinates, Coordinates: []catalog.Coordinate{{Node: n.Node, Coord: coord}}})
@@ -108,7 +110,9 @@ func TestPreparedQuerySortsByDistance(t *testing.T) {
 		q := newQuery(test.name, dns.TypeSRV).SetEdns0(4096, false)
 		if test.subnet != "" {
 			opt := q.IsEdns0()
-			opt.Option = append(opt.Option, &dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: 32, Address: net.ParseIP(test.subnet)})
+			opt.Option = append(opt.Option, &dns.EDNS0_SUBNET{
+				Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: 32, Address: net.ParseIP(test.subnet),
+			})
 		}
 		r := h.ReplyTo(context.Background(), rand.New(rand.NewPCG(1, 1)), q, UDP, netip.MustParseAddr(test.from))
 		checkReply(t, q, r, UDP)

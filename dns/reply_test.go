@@ -58,7 +58,9 @@ func TestWrongQuestionOrOPTCountIsFormatError(t *testing.T) {
 func sourceWithInstances(t *testing.T, count int) Source {
 	src := newMemorySource()
 	for i := range count {
-		node := &catalog.Node{Node: fmt.Sprint("n", i), Address: fmt.Sprintf("10.0.%d.%d", i/256, i%256), Meta: map[string]string{"rack": "r1"}}
+		node := &catalog.Node{
+			Node: fmt.Sprint("n", i), Address: fmt.Sprintf("10.0.%d.%d", i/256, i%256), Meta: map[string]string{"rack": "r1"},
+		}
 		src.addNode("dc1", node, "")
 		if err := src.addService(node.Node, &catalog.Service{Service: "web", Port: 80}, ""); err != nil {
 			t.Fatal(err)
@@ -415,7 +417,9 @@ func TestSignedRecursorReplyIsTruncated(t *testing.T) {
 		for i := range 100 {
 			r.Answer = append(r.Answer, ipRRs(q.Question[0].Name, netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 0)...)
 		}
-		r.Extra = []dns.RR{&dns.TSIG{Hdr: dns.RR_Header{Name: "key.", Rrtype: dns.TypeTSIG, Class: dns.ClassANY}, Algorithm: dns.HmacSHA256}}
+		r.Extra = []dns.RR{
+			&dns.TSIG{Hdr: dns.RR_Header{Name: "key.", Rrtype: dns.TypeTSIG, Class: dns.ClassANY}, Algorithm: dns.HmacSHA256},
+		}
 		return r, nil
 	}
 	h, err := NewHandler(cfg, sampleSource())

@@ -22,7 +22,9 @@ type Sampler interface {
 
 // SampleFrom calls src.Sample if src is a [Sampler], and otherwise returns the whole
 // service.
-func SampleFrom(ctx context.Context, src Source, rng *rand.Rand, dc, name string, f catalog.Filter, limit int) (catalog.Sample, error) {
+func SampleFrom(
+	ctx context.Context, src Source, rng *rand.Rand, dc, name string, f catalog.Filter, limit int,
+) (catalog.Sample, error) {
 	return samplerOf(src).Sample(ctx, rng, dc, name, f, limit)
 }
 

@@ -39,7 +39,9 @@ func (s *countingSource) Query(ctx context.Context, rng *rand.Rand, dc, name str
 // prepared query for them. edit may change the registration of instance i.
 func newLargeService(t *testing.T, cfg Config, edit func(i int, r *catalog.Registration)) (*Handler, *countingSource) {
 	txn := catalog.New().Txn()
-	commands := []catalog.Command{{Op: catalog.OpCreateQuery, Query: &catalog.Query{ID: "q", Name: "web", Service: catalog.ServiceQuery{Service: "web"}}}}
+	commands := []catalog.Command{
+		{Op: catalog.OpCreateQuery, Query: &catalog.Query{ID: "q", Name: "web", Service: catalog.ServiceQuery{Service: "web"}}},
+	}
 	for i := range 600 {
 		r := catalog.Registration{
 			Node:    catalog.Node{Node: fmt.Sprint("n", i), Address: fmt.Sprintf("10.0.%d.%d", i/256, i%256)},

@@ -125,7 +125,10 @@ func (l *lookup) srvRecords(ctx context.Context, dc string, healthy picker, ttl 
 				continue
 			}
 			seenEndpoints[ep] = true
-			srv := &dns.SRV{Hdr: header(l.owner, dns.TypeSRV, ttl), Priority: 1, Weight: srvWeight(inst), Port: ep.port, Target: ep.target}
+			srv := &dns.SRV{
+				Hdr: header(l.owner, dns.TypeSRV, ttl), Priority: 1, Weight: srvWeight(inst),
+				Port: ep.port, Target: ep.target,
+			}
 			rec := record{answer: []dns.RR{srv}}
 			if !seenTargets[ep.target] {
 				seenTargets[ep.target] = true

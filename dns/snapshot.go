@@ -47,7 +47,9 @@ func (s *Snapshot) Service(_ context.Context, dc, name string) ([]catalog.Instan
 }
 
 // Sample implements [Sampler].
-func (s *Snapshot) Sample(_ context.Context, rng *rand.Rand, dc, name string, f catalog.Filter, limit int) (catalog.Sample, error) {
+func (s *Snapshot) Sample(
+	_ context.Context, rng *rand.Rand, dc, name string, f catalog.Filter, limit int,
+) (catalog.Sample, error) {
 	if err := s.checkDatacenter(dc); err != nil {
 		return catalog.Sample{}, err
 	}
@@ -70,7 +72,9 @@ func (s *Snapshot) ByAddress(_ context.Context, dc string, ip netip.Addr) (Addre
 }
 
 // Query executes the prepared query with that name, or a template that matches it.
-func (s *Snapshot) Query(ctx context.Context, rng *rand.Rand, dc, name string, client catalog.QuerySource) (*QueryAnswer, error) {
+func (s *Snapshot) Query(
+	ctx context.Context, rng *rand.Rand, dc, name string, client catalog.QuerySource,
+) (*QueryAnswer, error) {
 	if err := s.checkDatacenter(dc); err != nil {
 		return nil, err
 	}

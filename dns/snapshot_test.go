@@ -94,12 +94,15 @@ func TestSnapshotQueryFailsOver(t *testing.T) {
 	}
 	reachable := true
 	src.Elsewhere = func(context.Context) catalog.RemoteDatacenters {
-		return catalog.RemoteDatacenters{Nearest: []string{"dc2", "dc3"}, Ask: func(dc string, _ *catalog.Query) ([]catalog.Instance, error) {
-			if dc == "dc3" || !reachable {
-				return nil, errors.New("connection refused")
-			}
-			return []catalog.Instance{{Node: &catalog.Node{Node: "n9", Address: "10.2.0.9"}, Service: &catalog.Service{Service: "db", Port: 5432}}}, nil
-		}}
+		return catalog.RemoteDatacenters{Nearest: []string{"dc2", "dc3"},
+			Ask: func(dc string, _ *catalog.Query) ([]catalog.Instance, error) {
+				if dc == "dc3" || !reachable {
+					return nil, errors.New("connection refused")
+				}
+				return []catalog.Instance{
+					{Node: &catalog.Node{Node: "n9", Address: "10.2.0.9"}, Service: &catalog.Service{Service: "db", Port: 5432}},
+				}, nil
+			}}
 	}
 	r := mustReply(t, DefaultConfig(), src, newQuery("db.query.consul.", dns.TypeSRV))
 	if got := answerData(r); !slices.Equal(got, []string{"1 1 5432 n9.node.dc2.consul."}) {

@@ -91,7 +91,9 @@ func TestBook(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			c := &checker{t: t, root: root, rewrite: script.Rewriting(), pollTimeout: pollTimeout, bin: programs, tally: map[string][]string{}}
+			c := &checker{
+				t: t, root: root, rewrite: script.Rewriting(), pollTimeout: pollTimeout, bin: programs, tally: map[string][]string{},
+			}
 			c.staticOnly = !c.rewrite && testdepth.Pick(true, slices.Contains(slowPages, file), false)
 			for _, problem := range c.checkPage(p) {
 				t.Error(problem)

@@ -74,7 +74,8 @@ func (c *checker) checkPage(p *page) (problems []string) {
 	}
 	if sh != nil && slices.ContainsFunc(p.blocks, startsAgent) {
 		if running, err := sh.runningJobs(); err != nil || len(running) > 0 {
-			problems = append(problems, fmt.Sprintf("%s: agents are still running at the end of the page and would block the next page's agents: %q %v", p.file, running, err))
+			problems = append(problems, fmt.Sprintf(
+				"%s: agents are still running at the end of the page and would block the next page's agents: %q %v", p.file, running, err))
 		}
 	}
 	problems = append(problems, c.checkCaptions(p)...)
@@ -111,7 +112,9 @@ var chapterFile = regexp.MustCompile(`^[0-9][0-9]-`)
 
 // startsAgent reports whether a block has a command that runs in the background.
 func startsAgent(b *block) bool {
-	return b.kind == "console" && !b.hasArg("show") && slices.ContainsFunc(b.body, func(line string) bool { return strings.HasSuffix(line, " &") })
+	return b.kind == "console" && !b.hasArg("show") && slices.ContainsFunc(b.body, func(line string) bool {
+		return strings.HasSuffix(line, " &")
+	})
 }
 
 func needsShell(b *block) bool {

@@ -45,7 +45,8 @@ func checkExcerpt(root string, b *block, rewrite bool) ([]string, error) {
 		return nil, err
 	}
 	if len(body) > maxExcerptLines {
-		return nil, fmt.Errorf("excerpt has %d lines, want at most %d; replace some with the line %q", len(body), maxExcerptLines, s.ellipsis)
+		return nil, fmt.Errorf("excerpt has %d lines, want at most %d; replace some with the line %q",
+			len(body), maxExcerptLines, s.ellipsis)
 	}
 	return body, nil
 }

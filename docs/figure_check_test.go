@@ -57,9 +57,10 @@ func TestStaleFigureIsDetectedAndRegenerated(t *testing.T) {
 	}
 	for want, text := range map[string]string{
 		"p.md:4: figure " + figureFile + " is stale": strings.Replace(figureOnPage, "-to 100ms", "-to 5ms", 1),
-		"pixels wide":                         strings.Replace(figureOnPage, "-to 100ms", "-to 2s", 1),
-		"no scenario":                         strings.Replace(figureOnPage, "run first-run", "run no-such-scenario", 1),
-		`unknown planted bug "no-such-thing"`: strings.Replace(figureOnPage, "go run ./cmd/sim", "PRAETOR_PLANTED=no-such-thing ./planted", 1),
+		"pixels wide": strings.Replace(figureOnPage, "-to 100ms", "-to 2s", 1),
+		"no scenario": strings.Replace(figureOnPage, "run first-run", "run no-such-scenario", 1),
+		`unknown planted bug "no-such-thing"`: strings.Replace(figureOnPage,
+			"go run ./cmd/sim", "PRAETOR_PLANTED=no-such-thing ./planted", 1),
 	} {
 		if got := check(text, false); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)

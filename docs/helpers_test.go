@@ -178,7 +178,8 @@ func TestCurl(t *testing.T) {
 		}
 	}
 	got, err := curl(context.Background(), []string{"-i", addr})
-	if err != nil || !strings.HasPrefix(got, "HTTP/1.1 418 I'm a teapot\nContent-Length: ") || !strings.Contains(got, "\nX-A: 1\nX-B: 2\n\nGET / ") {
+	if err != nil || !strings.HasPrefix(got, "HTTP/1.1 418 I'm a teapot\nContent-Length: ") ||
+		!strings.Contains(got, "\nX-A: 1\nX-B: 2\n\nGET / ") {
 		t.Errorf("curl -i: got %q, %v", got, err)
 	}
 	for _, args := range []string{"", "-k x", "-X", "a b", "-d", "a -o"} {
@@ -264,7 +265,8 @@ func TestAddressesAreMappedBothWays(t *testing.T) {
 	if want := "curl 127.3.9.1:8500 127.3.9.1:8500 127.3.9.12 127.3.9.2:8600 10.127.0.0"; actual != want {
 		t.Errorf("toActual() = %s, want %s", actual, want)
 	}
-	if got, want := s.toDocumented(actual+" 7f030901.addr"), strings.Replace(page, "localhost", "127.0.0.1", 1)+" 7f000001.addr"; got != want {
+	if got, want := s.toDocumented(actual+" 7f030901.addr"), strings.Replace(page, "localhost", "127.0.0.1", 1)+
+		" 7f000001.addr"; got != want {
 		t.Errorf("toDocumented() = %s, want %s", got, want)
 	}
 }

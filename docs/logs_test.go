@@ -91,7 +91,8 @@ func drawLogs(script string, columns []string) ([]byte, error) {
 		fmt.Fprintf(&b, "<text class=\"name\" x=\"20\" y=\"%d\">%s</text>\n", topMargin+i*(boxSize+8)+19, strings.Fields(row)[0])
 	}
 	height := topMargin + len(servers)*(boxSize+8) + 6
-	svgTag := fmt.Sprintf("<svg xmlns=\"http://www.w3.org/2000/svg\" class=\"logs\" viewBox=\"0 0 %d %d\" width=\"%d\" height=\"%d\" role=\"img\">\n", x, height, x, height)
+	svgTag := fmt.Sprintf("<svg xmlns=\"http://www.w3.org/2000/svg\" class=\"logs\" viewBox=\"0 0 %d %d\" width=\"%d\" height=\"%d\" role=\"img\">\n",
+		x, height, x, height)
 	background := "<rect width=\"100%\" height=\"100%\" fill=\"var(--bg)\"/>\n"
 	return slices.Concat([]byte(svgTag+logsStyle+background), b.Bytes(), []byte("</svg>\n")), nil
 }

@@ -35,7 +35,8 @@ func checkLegible(svg []byte) error {
 		return err
 	}
 	if picture.Width > maxImageWidth {
-		return fmt.Errorf("image is %d pixels wide, but the limit is %d; draw a shorter interval or less detail", picture.Width, maxImageWidth)
+		return fmt.Errorf("image is %d pixels wide, but the limit is %d; draw a shorter interval or less detail",
+			picture.Width, maxImageWidth)
 	}
 	if picture.ViewBox != fmt.Sprintf("0 0 %d %d", picture.Width, picture.Height) || scaling.Match(svg) {
 		return errors.New("image is scaled, so the size of its labels is unknown")
@@ -83,7 +84,8 @@ func TestIllegiblePicturesAreRejected(t *testing.T) {
 		{"0 0 900 50", "0 0 1800 100", "scaled"},
 		{"<text", `<text transform="scale(.5)"`, "scaled"},
 	} {
-		if err := checkLegible([]byte(strings.ReplaceAll(good, test.old, test.new))); err == nil || !strings.Contains(err.Error(), test.want) {
+		if err := checkLegible([]byte(strings.ReplaceAll(good, test.old, test.new))); err == nil ||
+			!strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: got %v, want %q", test.new, err, test.want)
 		}
 	}

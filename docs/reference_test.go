@@ -134,7 +134,8 @@ func lineNumber(pos string) (n int) {
 // heading or a request.
 func matchRoute(routes []api.Route, path string) (found api.Route) {
 	for _, r := range routes {
-		if path == r.Path || path+"/" == r.Path || strings.HasSuffix(r.Path, "/") && strings.HasPrefix(path, r.Path) && len(r.Path) > len(found.Path) {
+		if path == r.Path || path+"/" == r.Path ||
+			strings.HasSuffix(r.Path, "/") && strings.HasPrefix(path, r.Path) && len(r.Path) > len(found.Path) {
 			found = r
 			if path == r.Path {
 				break

@@ -157,7 +157,8 @@ func TestRewriteRestoresBrokenPages(t *testing.T) {
 			if (len(problems) > 0) != test.needsManualFix || test.needsManualFix && !strings.Contains(problems[0], test.want) {
 				t.Errorf("checkPage() = %q, want problems: %v, containing %q", problems, test.needsManualFix, test.want)
 			}
-			if restored := slices.EqualFunc(splitLines(p.text()), splitLines(original.text()), equivalent); restored == test.needsManualFix {
+			if restored := slices.EqualFunc(splitLines(p.text()), splitLines(original.text()),
+				equivalent); restored == test.needsManualFix {
 				t.Errorf("page restored = %v, want %v\n%s", restored, !test.needsManualFix, cmp.Diff(original.text(), p.text()))
 			}
 		})
@@ -215,9 +216,14 @@ func TestContentsAreChecked(t *testing.T) {
 	}{
 		{"1. [A](01-a.md) — x\n2. B — y " + unwrittenSuffix, []string{"01-a.md"}, nil},
 		{"1. A — x", nil, []string{"r.md:1: chapter 1 has no file, so its entry must end in " + unwrittenSuffix}},
-		{"1. A — x " + unwrittenSuffix, []string{"01-a.md"}, []string{"r.md:1: chapter 1 exists, so its entry must link to 01-a.md and not be marked unwritten"}},
-		{"1. [A](01-b.md) — x", []string{"01-a.md"}, []string{"r.md:1: chapter 1 exists, so its entry must link to 01-a.md and not be marked unwritten"}},
-		{"2. B — y " + unwrittenSuffix, nil, []string{"r.md:1: got chapter 2, want 1", "r.md:1: chapter 1 has no file, so its entry must end in " + unwrittenSuffix}},
+		{"1. A — x " + unwrittenSuffix, []string{"01-a.md"},
+			[]string{"r.md:1: chapter 1 exists, so its entry must link to 01-a.md and not be marked unwritten"}},
+		{"1. [A](01-b.md) — x", []string{"01-a.md"},
+			[]string{"r.md:1: chapter 1 exists, so its entry must link to 01-a.md and not be marked unwritten"}},
+		{
+			"2. B — y " + unwrittenSuffix, nil,
+			[]string{"r.md:1: got chapter 2, want 1", "r.md:1: chapter 1 has no file, so its entry must end in " + unwrittenSuffix},
+		},
 		{"1. A — x " + unwrittenSuffix, []string{"09-z.md"}, []string{"09-z.md: chapter is missing from the table of contents"}},
 		{"nothing", nil, []string{"r.md: no chapter is listed"}},
 	} {

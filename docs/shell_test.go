@@ -64,7 +64,8 @@ func newShell(t testing.TB, bin map[string]string, pollTimeout time.Duration) *s
 	t.Helper()
 	s := &shell{t: t, dir: t.TempDir(), addrPrefix: reserveLoopbackNet(t), bin: bin, pollTimeout: pollTimeout, out: make(chan string)}
 	// Wrap praetor so that agents bind to this shell's loopback range by default.
-	wrapper := fmt.Sprintf("#!/bin/sh\nif [ \"$1\" = agent ]; then shift; set -- agent -bind=%[1]s1 -client=%[1]s1 \"$@\"; fi\nexec '%[2]s' \"$@\"\n", s.addrPrefix, bin["praetor"])
+	wrapper := fmt.Sprintf("#!/bin/sh\nif [ \"$1\" = agent ]; then shift; set -- agent -bind=%[1]s1 -client=%[1]s1 \"$@\"; fi\nexec '%[2]s' \"$@\"\n",
+		s.addrPrefix, bin["praetor"])
 	wrapperDir := t.TempDir()
 	// If a parallel test forked while the script is open for writing, running
 	// the script could fail with ETXTBSY (golang/go#22315).

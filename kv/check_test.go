@@ -25,7 +25,8 @@ func (s *State) checkInvariants(t *testing.T) {
 	} {
 		for key, tomb := range set.tombstones.since(0, "") {
 			if set.exists(key) || tomb <= set.tombstones.floor {
-				t.Fatalf("invalid tombstone for %s %q: index %d, floor %d, record exists: %v", set.kind, key, tomb, set.tombstones.floor, set.exists(key))
+				t.Fatalf("invalid tombstone for %s %q: index %d, floor %d, record exists: %v",
+					set.kind, key, tomb, set.tombstones.floor, set.exists(key))
 			}
 		}
 	}

@@ -162,7 +162,8 @@ func TestLoadRejectsCorruptSnapshot(t *testing.T) {
 		"a tombstone at the floor": frames("kv\x02\x05\x00\x01\x00\x00\x00\x00\x00\x00", "\x01a\x05"),
 		"an unknown lock holder":   frames("kv\x02\x00\x01\x00\x00\x00\x00\x00\x00\x00", "\x01a\x00\x00\x01\x01s\x01\x01"),
 		"a zero lock-delay":        frames("kv\x02\x00\x00\x00\x00\x01\x00\x00\x00\x00", "\x01a\x00\x05"),
-		"an excessive lock-delay":  frames("kv\x02\x00\x00\x00\x00\x01\x00\x00\x00\x00", string(appendDelay(nil, Delay{"a", MaxLockDelay + 1, 5}))),
+		"an excessive lock-delay": frames("kv\x02\x00\x00\x00\x00\x01\x00\x00\x00\x00",
+			string(appendDelay(nil, Delay{"a", MaxLockDelay + 1, 5}))),
 		"a session without a node": frames("kv\x02\x00\x00\x00\x01\x00\x00\x00\x00\x00", string(AppendSession(nil, &Session{ID: "s"}))),
 		"an oversized frame":       strings.NewReader("\xff\xff\xff\xff"),
 	} {

@@ -91,11 +91,13 @@ func (c Command) Validate() error {
 		return validateID(c.Session)
 	case c.Op == OpDeleteTree: // the prefix may be empty
 		if len(c.Key) > MaxKey {
-			return fmt.Errorf("kv: prefix %q: %w: %d bytes, limit is %d", abbreviate(c.Key), ErrTooLarge, len(c.Key), MaxKey)
+			return fmt.Errorf("kv: prefix %q: %w: %d bytes, limit is %d",
+				abbreviate(c.Key), ErrTooLarge, len(c.Key), MaxKey)
 		}
 		return nil
 	case len(c.Value) > MaxValue:
-		return fmt.Errorf("kv: value of key %q: %w: %d bytes, limit is %d", abbreviate(c.Key), ErrTooLarge, len(c.Value), MaxValue)
+		return fmt.Errorf("kv: value of key %q: %w: %d bytes, limit is %d",
+			abbreviate(c.Key), ErrTooLarge, len(c.Value), MaxValue)
 	}
 	if c.Op == OpAcquire || c.Op == OpRelease {
 		if err := validateID(c.Session); err != nil {
@@ -122,7 +124,8 @@ func ValidateKey(key string) error {
 	}
 	for segment := range strings.SplitSeq(key, "/") {
 		if segment == "." || segment == ".." {
-			return fmt.Errorf("kv: key %q: %w: %q is not allowed as a path segment", abbreviate(key), ErrInvalid, segment)
+			return fmt.Errorf("kv: key %q: %w: %q is not allowed as a path segment",
+				abbreviate(key), ErrInvalid, segment)
 		}
 	}
 	return nil

@@ -129,7 +129,8 @@ func TestTimerEndsOnlyItsOwnSession(t *testing.T) {
 	apply(Command{Op: OpAcquire, Key: "a", Session: "s"})
 	firstDelay := applyAndGetTimers(Command{Op: OpSessionDestroy, Session: "s"})
 	if s.Running(firstTTL[0]) || !s.Running(firstDelay[0]) {
-		t.Errorf("after the session ended: Running(TTL) = %v, Running(lock-delay) = %v, want false, true", s.Running(firstTTL[0]), s.Running(firstDelay[0]))
+		t.Errorf("after the session ended: Running(TTL) = %v, Running(lock-delay) = %v, want false, true",
+			s.Running(firstTTL[0]), s.Running(firstDelay[0]))
 	}
 	apply(firstDelay[0].End())
 	secondTTL := applyAndGetTimers(create)

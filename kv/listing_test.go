@@ -46,7 +46,9 @@ func TestScanMatchesFilteredList(t *testing.T) {
 		}
 		for range 20 {
 			hidden := randomKey(rng)
-			l := Listing{Prefix: part(), Separator: []string{"", "/", "b", "/a"}[rng.IntN(4)], After: part(), Visible: hidePrefix(hidden, new(int))}
+			l := Listing{
+				Prefix: part(), Separator: []string{"", "/", "b", "/a"}[rng.IntN(4)], After: part(), Visible: hidePrefix(hidden, new(int)),
+			}
 			entries, wantIndex := s.List(l.Prefix, nil)
 			var want []string
 			wantHides := false

@@ -36,8 +36,10 @@ func (s *sessions) txn() *sessionsTxn {
 
 func (t *sessionsTxn) commit() *sessions {
 	return &sessions{
-		byID: t.byID.Commit(), byNode: t.byNode.Commit(), byCheck: t.byCheck.Commit(), countByNode: t.countByNode.Commit(),
-		locks: t.locks.Commit(), delays: t.delays.Commit(), ended: t.ended.commit(), endedByNode: t.endedByNode.commit(),
+		byID: t.byID.Commit(), byNode: t.byNode.Commit(), byCheck: t.byCheck.Commit(),
+		countByNode: t.countByNode.Commit(),
+		locks:       t.locks.Commit(), delays: t.delays.Commit(), ended: t.ended.commit(),
+		endedByNode: t.endedByNode.commit(),
 	}
 }
 
@@ -89,7 +91,8 @@ func (t *Txn) createSession(index uint64, sess Session) error {
 		return fmt.Errorf("kv: create session: %w: ID %s is already in use", ErrSession, sess.ID)
 	}
 	if n, _ := t.sessions().countByNode.Get(foldName(sess.Node)); n >= MaxNodeSessions {
-		return fmt.Errorf("kv: create session %s: %w: node %q already has %d sessions, which is the limit", sess.ID, ErrSession, sess.Node, n)
+		return fmt.Errorf("kv: create session %s: %w: node %q already has %d sessions, which is the limit",
+			sess.ID, ErrSession, sess.Node, n)
 	}
 	sess.CreateIndex, sess.ModifyIndex = index, index
 	t.sessions().add(&sess)

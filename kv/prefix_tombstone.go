@@ -77,7 +77,9 @@ func (t *tombstonesTxn) addPrefixTombstone(index uint64, keys radix.Tree[record]
 	if keys.Len() < minPrefixTombstoneKeys || len(t.prefixes) >= maxPrefixTombstones {
 		return false
 	}
-	t.prefixes = append(t.prefixes, &prefixTombstoneTxn{prefixTombstone: prefixTombstone{index: index}, txn: keys.Txn()})
+	t.prefixes = append(t.prefixes, &prefixTombstoneTxn{
+		prefixTombstone: prefixTombstone{index: index}, txn: keys.Txn(),
+	})
 	return true
 }
 

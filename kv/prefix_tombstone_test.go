@@ -121,7 +121,8 @@ func compareReplicas(t *testing.T, index uint64, p replicaPair, prefix string, s
 			changes.Deleted, changesIndex, prefixIndex, keyIndex, s.Tombstones(), s.Held("s1"), s.Held("s2"))
 	}
 	if d := cmp.Diff(results[1], results[0]); d != "" || !bytes.Equal(saved[0].Bytes(), saved[1].Bytes()) {
-		t.Fatalf("%d: replicas differ for %q since %d; snapshots equal: %v\n%s", index, prefix, since, bytes.Equal(saved[0].Bytes(), saved[1].Bytes()), d)
+		t.Fatalf("%d: replicas differ for %q since %d; snapshots equal: %v\n%s",
+			index, prefix, since, bytes.Equal(saved[0].Bytes(), saved[1].Bytes()), d)
 	}
 }
 

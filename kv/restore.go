@@ -63,7 +63,9 @@ const semaphoreKey = ".lock"
 // beginRestore returns a transaction that combines the sessions of s with the keys of
 // saved, all unlocked.
 func (s *State) beginRestore(index uint64, saved *State, report func(key, reason string)) *Txn {
-	next := &State{entries: saved.entries, deleted: tombstones{tombs: radix.New[uint64](), floor: index}, sessions: s.sessions}
+	next := &State{
+		entries: saved.entries, deleted: tombstones{tombs: radix.New[uint64](), floor: index}, sessions: s.sessions,
+	}
 	t := next.Txn()
 	t.setTimestamp(index)
 	for row := range saved.sessions.locks.All("", nil) {

@@ -124,7 +124,8 @@ func TestMergeLeavesLockedKeysUnchanged(t *testing.T) {
 			if current.holder(e.Key) != "" && !cmp.Equal(got, live) {
 				t.Fatalf("Merge changed locked key %+v to %+v", live, got)
 			}
-			same := got == old || got != nil && old != nil && bytes.Equal(got.Value, old.Value) && got.Flags == old.Flags && got.Session == old.Session
+			same := got == old || got != nil && old != nil && bytes.Equal(got.Value, old.Value) &&
+				got.Flags == old.Flags && got.Session == old.Session
 			// A key must be reported if and only if it differs from its saved state.
 			if same == reported[e.Key] {
 				t.Fatalf("%+v was restored as %+v, reported: %v", old, got, reported[e.Key])

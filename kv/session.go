@@ -97,7 +97,8 @@ func (s *Session) validate() error {
 	}
 	for _, name := range names {
 		if len(name) > maxSessionName || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
-			return fail("invalid name %q: must be at most %d bytes of UTF-8 without control characters", abbreviate(name), maxSessionName)
+			return fail("invalid name %q: must be at most %d bytes of UTF-8 without control characters",
+				abbreviate(name), maxSessionName)
 		}
 	}
 	if slices.Contains(s.Checks(), "") {
@@ -110,7 +111,8 @@ func (s *Session) validate() error {
 func validateID(id string) error {
 	isUnprintable := func(r rune) bool { return r <= ' ' || r > '~' }
 	if id == "" || len(id) > MaxSessionID || strings.ContainsFunc(id, isUnprintable) {
-		return fmt.Errorf("kv: session %q: %w: ID must be 1 to %d printable ASCII characters", abbreviate(id), ErrInvalid, MaxSessionID)
+		return fmt.Errorf("kv: session %q: %w: ID must be 1 to %d printable ASCII characters",
+			abbreviate(id), ErrInvalid, MaxSessionID)
 	}
 	return nil
 }
@@ -158,12 +160,15 @@ func (s *State) Sessions(w *radix.Waiter) ([]*Session, uint64) {
 // The node name is case-insensitive. If w is not nil, it fires when a session on that
 // node is created or ends.
 func (s *State) NodeSessions(node string, w *radix.Waiter) ([]*Session, uint64) {
-	return collectSessions(s.sessions.byNode, radix.KeyPrefix(foldName(node)), s.sessions.endedByNode.index(foldName(node)), w)
+	return collectSessions(s.sessions.byNode, radix.KeyPrefix(foldName(node)),
+		s.sessions.endedByNode.index(foldName(node)), w)
 }
 
 // collectSessions returns the sessions whose rows begin with prefix, and the index of
 // the result. lastEnded is the index at which the last such session ended.
-func collectSessions(t radix.Tree[*Session], prefix string, lastEnded uint64, w *radix.Waiter) (all []*Session, index uint64) {
+func collectSessions(
+	t radix.Tree[*Session], prefix string, lastEnded uint64, w *radix.Waiter,
+) (all []*Session, index uint64) {
 	index = lastEnded
 	for _, sess := range t.All(prefix, w) {
 		all, index = append(all, sess), max(index, sess.ModifyIndex)
@@ -276,7 +281,9 @@ func readSession(r *wire.Reader) *Session {
 		s.NodeChecks = append(s.NodeChecks, r.String(maxSessionName))
 	}
 	for range r.CountUpTo(2, MaxSessionChecks, "checks") {
-		s.ServiceChecks = append(s.ServiceChecks, ServiceCheck{ID: r.String(maxSessionName), Namespace: r.String(maxSessionName)})
+		s.ServiceChecks = append(s.ServiceChecks, ServiceCheck{
+			ID: r.String(maxSessionName), Namespace: r.String(maxSessionName),
+		})
 	}
 	s.CreateIndex, s.ModifyIndex = r.Uvarint(), r.Uvarint()
 	return s

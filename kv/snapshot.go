@@ -199,7 +199,8 @@ func (l *loader) checkHolders() {
 	for held := range l.txn.sessions().locks.All("") {
 		id, key, _ := strings.Cut(held, radix.Separator)
 		if !l.txn.sessions().byID.Has(id) && l.Err == nil {
-			l.Err = fmt.Errorf("%w: key %q is locked by the unknown session %q", wire.ErrValue, abbreviate(key), abbreviate(id))
+			l.Err = fmt.Errorf("%w: key %q is locked by the unknown session %q",
+				wire.ErrValue, abbreviate(key), abbreviate(id))
 		}
 	}
 }

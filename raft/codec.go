@@ -136,7 +136,9 @@ func readBody(r *wire.Reader, kind byte, term Term) Body {
 	case kindHeartbeatAck:
 		return HeartbeatAck{Round: r.Uvarint(), SentAt: readTime(r)}
 	case kindSnapshotPart:
-		b := SnapshotPart{Meta: ReadSnapshotMeta(r), Offset: r.Uvarint(), Last: r.Bool(), Data: r.Bytes(MaxSnapshotPart)}
+		b := SnapshotPart{
+			Meta: ReadSnapshotMeta(r), Offset: r.Uvarint(), Last: r.Bool(), Data: r.Bytes(MaxSnapshotPart),
+		}
 		if b.Meta.Term > term {
 			r.Fail(fmt.Errorf("%w: snapshot of term %d in term %d", wire.ErrValue, b.Meta.Term, term))
 		}

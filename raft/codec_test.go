@@ -20,7 +20,8 @@ func sampleMessages() []Message {
 		VoteRequest{LastIndex: 1 << 40, LastTerm: 6, Pre: true, Transfer: true},
 		VoteResponse{Pre: true},
 		AppendRequest{PrevIndex: 4, PrevTerm: 2, Commit: 3, Entries: []Entry{
-			{Index: 5, Term: 2, Data: []byte("x")}, {Index: 6, Term: 5, Kind: EntryNoop, Data: []byte{}}, {Index: 7, Term: 5, Kind: EntryConfig, Data: config}}},
+			{Index: 5, Term: 2, Data: []byte("x")}, {Index: 6, Term: 5, Kind: EntryNoop, Data: []byte{}},
+			{Index: 7, Term: 5, Kind: EntryConfig, Data: config}}},
 		AppendRequest{},
 		AppendAccept{Match: 9},
 		AppendReject{PrevIndex: 9, HintTerm: 3, HintIndex: 7},
@@ -100,8 +101,9 @@ func TestDecodeMessageRejectsInvalidMessages(t *testing.T) {
 		"entry of an unknown kind":     AppendMessage(nil, entry(Entry{Index: 1, Term: 1, Kind: 3})),
 		"noop with data":               AppendMessage(nil, entry(Entry{Index: 1, Term: 1, Kind: EntryNoop, Data: []byte("x")})),
 		"configuration without voters": AppendMessage(nil, entry(Entry{Index: 1, Term: 1, Kind: EntryConfig, Data: []byte{1, 0, 0, 0}})),
-		"duplicate voter":              AppendMessage(nil, entry(Entry{Index: 1, Term: 1, Kind: EntryConfig, Data: AppendConfiguration(nil, configOf("n1", "n1"))})),
-		"index exceeds 63 bits":        AppendMessage(nil, Message{From: "n1", To: "n2", Term: 7, Body: AppendAccept{Match: 1 << 63}}),
+		"duplicate voter": AppendMessage(nil,
+			entry(Entry{Index: 1, Term: 1, Kind: EntryConfig, Data: AppendConfiguration(nil, configOf("n1", "n1"))})),
+		"index exceeds 63 bits": AppendMessage(nil, Message{From: "n1", To: "n2", Term: 7, Body: AppendAccept{Match: 1 << 63}}),
 	} {
 		if m, err := DecodeMessage(b); err == nil {
 			t.Errorf("%s: DecodeMessage() = %v, want error", name, m)

@@ -126,12 +126,15 @@ func (c Configuration) Peer(id NodeID) (Peer, bool) {
 
 // Equal reports whether c and d have the same members in the same order.
 func (c Configuration) Equal(d Configuration) bool {
-	return slices.Equal(c.Voters, d.Voters) && slices.Equal(c.Learners, d.Learners) && slices.Equal(c.Outgoing, d.Outgoing)
+	return slices.Equal(c.Voters, d.Voters) && slices.Equal(c.Learners, d.Learners) &&
+		slices.Equal(c.Outgoing, d.Outgoing)
 }
 
 // Clone returns a copy that shares no memory with c.
 func (c Configuration) Clone() Configuration {
-	return Configuration{Voters: slices.Clone(c.Voters), Learners: slices.Clone(c.Learners), Outgoing: slices.Clone(c.Outgoing)}
+	return Configuration{
+		Voters: slices.Clone(c.Voters), Learners: slices.Clone(c.Learners), Outgoing: slices.Clone(c.Outgoing),
+	}
 }
 
 // String formats c as "voters n1 n2 n3", followed by "learners n4" and "outgoing n5" if

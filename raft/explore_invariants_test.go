@@ -62,7 +62,8 @@ func logMatching(a, b *view) error {
 	for i := min(len(a.entries), len(b.entries)) - 1; i >= 0; i-- {
 		termsMatched = termsMatched || a.entries[i].Term == b.entries[i].Term
 		if termsMatched && !equalEntries(a.entries[i], b.entries[i]) {
-			return fmt.Errorf("log matching: %s has %v, %s has %v, although their terms match at that index or a later one", a.id, a.entries[i], b.id, b.entries[i])
+			return fmt.Errorf("log matching: %s has %v, %s has %v, although their terms match at that index or a later one",
+				a.id, a.entries[i], b.id, b.entries[i])
 		}
 	}
 	return nil

@@ -24,7 +24,9 @@ const (
 
 // label describes a local event.
 func (ev event) label() string {
-	return [...]string{"completes a write", "times out", "sends heartbeats", "receives a command", "crashes and restarts", "prunes old messages"}[-1-ev]
+	return [...]string{
+		"completes a write", "times out", "sends heartbeats", "receives a command", "crashes and restarts", "prunes old messages",
+	}[-1-ev]
 }
 
 // actor is a server in the search, together with the history that the invariants need.

@@ -28,8 +28,10 @@ func TestInvariantsDetectViolations(t *testing.T) {
 		{"logs diverge after a common prefix", view{entries: log(2, 2, 2)}, view{entries: log(2, 3, 3)}, ""},
 		{"different entries applied", view{history: appliedIn(3, 2, 3)}, view{history: appliedIn(3, 2, 2)}, "state machine safety"},
 		{"one server has applied more", view{history: appliedIn(3, 2, 3)}, view{history: appliedIn(3, 2)}, ""},
-		{"later leader lacks a committed entry", view{leaderTerm: 4, entries: log(2)}, view{history: appliedIn(3, 2, 3)}, "leader completeness"},
-		{"later leader has a conflicting entry", view{history: appliedIn(3, 2, 3)}, view{leaderTerm: 4, entries: log(2, 2)}, "leader completeness"},
+		{"later leader lacks a committed entry",
+			view{leaderTerm: 4, entries: log(2)}, view{history: appliedIn(3, 2, 3)}, "leader completeness"},
+		{"later leader has a conflicting entry",
+			view{history: appliedIn(3, 2, 3)}, view{leaderTerm: 4, entries: log(2, 2)}, "leader completeness"},
 		{"earlier leader may lack a committed entry", view{leaderTerm: 2, entries: log(2)}, view{history: appliedIn(3, 2, 3)}, ""},
 	} {
 		err := checkInvariants(&c.a, &c.b)

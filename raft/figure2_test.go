@@ -190,7 +190,9 @@ func TestFollowerCampaignsAfterElectionTimeout(t *testing.T) {
 // The second half of rule 2 for followers: "without receiving AppendEntries RPC from
 // current leader or granting vote to candidate".
 func TestFollowersResetTimerOnLeaderContactOrGrantedVote(t *testing.T) {
-	for _, b := range []Body{AppendRequest{}, Heartbeat{}, SnapshotPart{Meta: SnapshotMeta{Index: 9, Term: 1}}, VoteRequest{LastIndex: 1, LastTerm: 1}} {
+	for _, b := range []Body{
+		AppendRequest{}, Heartbeat{}, SnapshotPart{Meta: SnapshotMeta{Index: 9, Term: 1}}, VoteRequest{LastIndex: 1, LastTerm: 1},
+	} {
 		c := newTestServer(t, nil, 1)
 		before := c.Deadline()
 		c.now = before - 1

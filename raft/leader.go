@@ -26,7 +26,9 @@ type leadership struct {
 }
 
 func newLeadership(r *Raft) *leadership {
-	l := &leadership{firstIndex: r.log.last() + 1, settledIndex: min(r.log.commit, r.log.stable), leaseDroppedAt: longAgo}
+	l := &leadership{
+		firstIndex: r.log.last() + 1, settledIndex: min(r.log.commit, r.log.stable), leaseDroppedAt: longAgo,
+	}
 	l.settledIndex = max(l.settledIndex, r.log.base)
 	l.unsettledBytes = r.log.sizeAfter(l.settledIndex)
 	l.nextHeartbeat = r.now + r.cfg.HeartbeatInterval

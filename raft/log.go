@@ -52,7 +52,8 @@ func newLog(s Stored) (log, error) {
 	}
 	l.entries = slices.Clip(entries)
 	if t, ok := l.term(s.Snapshot.Index); s.Snapshot.Index > l.base && (!ok || t != s.Snapshot.Term) {
-		return log{}, fmt.Errorf("raft: start from stored log: entry %d has term %d, but the snapshot has term %d", s.Snapshot.Index, t, s.Snapshot.Term)
+		return log{}, fmt.Errorf("raft: start from stored log: entry %d has term %d, but the snapshot has term %d",
+			s.Snapshot.Index, t, s.Snapshot.Term)
 	}
 	l.commit, l.delivered, l.stable = s.Snapshot.Index, s.Snapshot.Index, l.last()
 	return l, nil

@@ -145,10 +145,14 @@ var (
 // changed.
 func (r *Raft) Tune(c Config) error {
 	next := r.cfg
-	next.ElectionTimeoutMin, next.ElectionTimeoutMax, next.KeepEntries = c.ElectionTimeoutMin, c.ElectionTimeoutMax, c.KeepEntries
+	next.ElectionTimeoutMin = c.ElectionTimeoutMin
+	next.ElectionTimeoutMax = c.ElectionTimeoutMax
+	next.KeepEntries = c.KeepEntries
 	next, err := next.withDefaults()
 	if err == nil {
-		r.cfg.ElectionTimeoutMin, r.cfg.ElectionTimeoutMax, r.cfg.KeepEntries = next.ElectionTimeoutMin, next.ElectionTimeoutMax, next.KeepEntries
+		r.cfg.ElectionTimeoutMin = next.ElectionTimeoutMin
+		r.cfg.ElectionTimeoutMax = next.ElectionTimeoutMax
+		r.cfg.KeepEntries = next.KeepEntries
 	}
 	return err
 }

@@ -140,12 +140,14 @@ func TestConflictHintsNeedOneRejectionPerTerm(t *testing.T) {
 			rejections++
 			newNext := leader.nextIndexAfter(follower.buildRejection(next - 1))
 			if newNext >= next {
-				t.Fatalf("leader %v, follower %v: next index went from %d to %d, want a decrease", leader.entries, follower.entries, next, newNext)
+				t.Fatalf("leader %v, follower %v: next index went from %d to %d, want a decrease",
+					leader.entries, follower.entries, next, newNext)
 			}
 			next = newNext
 		}
 		if next-1 > lastMatch {
-			t.Fatalf("leader %v, follower %v: logs match up to %d, but the search stopped at %d", leader.entries, follower.entries, lastMatch, next-1)
+			t.Fatalf("leader %v, follower %v: logs match up to %d, but the search stopped at %d",
+				leader.entries, follower.entries, lastMatch, next-1)
 		}
 		if rejections > len(terms)+1 {
 			t.Fatalf("leader %v, follower %v: %d rejections for %d terms", leader.entries, follower.entries, rejections, len(terms))

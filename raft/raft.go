@@ -182,7 +182,8 @@ func (r *Raft) shouldAccept(m Message) bool {
 		return false
 	}
 	b, ok := m.Body.(VoteRequest)
-	if !ok || m.Term.Epoch() < r.hard.Term.Epoch() { // a candidate from an old epoch learns of the recovery from the response
+	if !ok || m.Term.Epoch() < r.hard.Term.Epoch() {
+		// a candidate from an old epoch learns of the recovery from the response
 		return true
 	}
 	if !b.Transfer && r.inLeaderLease() {
@@ -310,6 +311,8 @@ func (r *Raft) advanceClock(now time.Duration) { r.now = max(r.now, now) }
 func (r *Raft) trace(point *tracepoint.Kind, args ...any) {
 	point.Hit()
 	if r.cfg.Trace != nil {
-		r.cfg.Trace(TraceEvent{At: r.now, Node: r.cfg.ID, Term: r.hard.Term, Step: point, What: point.Sentence(args...)})
+		r.cfg.Trace(TraceEvent{
+			At: r.now, Node: r.cfg.ID, Term: r.hard.Term, Step: point, What: point.Sentence(args...),
+		})
 	}
 }

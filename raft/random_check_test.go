@@ -36,7 +36,8 @@ func (w *world) checkLeader(m *worldMember) {
 		}
 	}
 	if w.clock(m) < m.raft.LeaseUntil() && m.raft.Committed() < Index(len(w.committed)) {
-		w.fatal("lease: %s holds a lease in term %d with commit index %d, but %d entries are committed", m.id, term, m.raft.Committed(), len(w.committed))
+		w.fatal("lease: %s holds a lease in term %d with commit index %d, but %d entries are committed",
+			m.id, term, m.raft.Committed(), len(w.committed))
 	}
 }
 

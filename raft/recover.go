@@ -71,7 +71,9 @@ func (r *Raft) Recover(now time.Duration, c Configuration, e Epoch) error {
 	r.becomeFollower(e.FirstTerm())
 	r.setTerm(e.FirstTerm(), "") // even a recovering server votes: the operator accepts the loss
 	r.trace(recovers, e, r.log.last())
-	r.overwrite([]Entry{{Index: r.log.last() + 1, Term: e.FirstTerm(), Kind: EntryConfig, Data: AppendConfiguration(nil, c)}})
+	r.overwrite([]Entry{
+		{Index: r.log.last() + 1, Term: e.FirstTerm(), Kind: EntryConfig, Data: AppendConfiguration(nil, c)},
+	})
 	r.campaign()
 	return nil
 }
@@ -136,7 +138,8 @@ func (r *Raft) agreesOnCommitted(leader NodeID, p Position) bool {
 	if term, known := r.log.term(p.Index); known && term == p.Term || !known && p.Term <= r.snapshot.Term {
 		return true
 	}
-	r.stopDiverged("leader %s has entry %v, which conflicts with this server's log, committed up to index %d", leader, p, r.log.commit)
+	r.stopDiverged("leader %s has entry %v, which conflicts with this server's log, committed up to index %d",
+		leader, p, r.log.commit)
 	return false
 }
 

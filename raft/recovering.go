@@ -135,7 +135,8 @@ func (r *Raft) recordLeaderConfirmed(index Index) { r.catchUpIndex = max(r.catch
 // The server still does not know how it voted in the current term. Voting again is
 // harmless, because the term already has a leader and cannot elect a second one.
 func (r *Raft) maybeFinishRecovering() {
-	if !r.hard.Newcomer() || r.catchUpIndex == 0 || r.log.commit < r.catchUpIndex && !r.log.matches(r.catchUpIndex, r.hard.Term) {
+	if !r.hard.Newcomer() || r.catchUpIndex == 0 ||
+		r.log.commit < r.catchUpIndex && !r.log.matches(r.catchUpIndex, r.hard.Term) {
 		return
 	}
 	r.trace(regainsVote, r.catchUpIndex)

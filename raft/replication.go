@@ -285,7 +285,8 @@ func (p *progress) updateMatch(match Index) {
 		p.catchUpTarget = 0
 	}
 	p.window.release(p.match)
-	canReplicate := p.state == probing && match+1 >= p.next || p.state == sendingSnapshot && match >= p.snapshot.meta.Index
+	canReplicate := p.state == probing && match+1 >= p.next ||
+		p.state == sendingSnapshot && match >= p.snapshot.meta.Index
 	if canReplicate {
 		p.state, p.probePending, p.snapshot = replicating, false, nil
 		p.next = p.match + 1

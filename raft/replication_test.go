@@ -26,7 +26,9 @@ func TestAppendMayOverlapSnapshot(t *testing.T) {
 		})
 		t.Logf("%+v", tc)
 		// The entry at prev has term 1 if prev is 1, and term 2 if prev is 3.
-		expectMessages(t, c.deliver("n2", 2, AppendRequest{PrevIndex: tc.prev, PrevTerm: 1 + Term(tc.prev/3), Entries: makeEntries(tc.prev+1, tc.new...)}), tc.want)
+		expectMessages(t, c.deliver("n2", 2, AppendRequest{
+			PrevIndex: tc.prev, PrevTerm: 1 + Term(tc.prev/3), Entries: makeEntries(tc.prev+1, tc.new...),
+		}), tc.want)
 	}
 }
 

@@ -27,8 +27,9 @@ type incomingSnapshot struct {
 func (r *Raft) SnapshotMeta(index Index) (SnapshotMeta, error) {
 	term, ok := r.log.term(index)
 	if !ok || index <= r.snapshot.Index || index > min(r.log.delivered, r.log.stable) {
-		return SnapshotMeta{}, fmt.Errorf("snapshot at %d, applied up to %d, durable up to %d, latest snapshot at %d: %w",
-			index, r.log.delivered, r.log.stable, r.snapshot.Index, ErrSnapshotIndex)
+		return SnapshotMeta{},
+			fmt.Errorf("snapshot at %d, applied up to %d, durable up to %d, latest snapshot at %d: %w",
+				index, r.log.delivered, r.log.stable, r.snapshot.Index, ErrSnapshotIndex)
 	}
 	return SnapshotMeta{Index: index, Term: term, Config: r.members.at(index).Clone()}, nil
 }
@@ -119,7 +120,8 @@ func (r *Raft) SnapshotData(now time.Duration, read SnapshotRead, data []byte, l
 		return
 	}
 	p := r.lead.peer(read.To)
-	if p == nil || p.state != sendingSnapshot || p.snapshot.meta.Index != read.Meta.Index || p.snapshot.offset != read.Offset || !p.snapshot.reading {
+	if p == nil || p.state != sendingSnapshot || p.snapshot.meta.Index != read.Meta.Index ||
+		p.snapshot.offset != read.Offset || !p.snapshot.reading {
 		return
 	}
 	if err != nil || len(data) > MaxSnapshotPart {

@@ -27,7 +27,10 @@ func TestChunksFromDifferentSendersAreNotMixed(t *testing.T) {
 func TestChunksAreStoredInOrder(t *testing.T) {
 	c := newTestServer(t, nil, 1)
 	var stored string
-	for _, p := range []SnapshotPart{chunk(0, "ab", false), chunk(4, "ef", true), chunk(0, "ab", false), chunk(2, "cd", false), chunk(2, "cd", false), chunk(4, "ef", true)} {
+	for _, p := range []SnapshotPart{
+		chunk(0, "ab", false), chunk(4, "ef", true), chunk(0, "ab", false), chunk(2, "cd", false),
+		chunk(2, "cd", false), chunk(4, "ef", true),
+	} {
 		c.Receive(c.now, Message{From: "n2", To: "n1", Cluster: 1, Term: 2, Body: p})
 		e := c.Effects()
 		for _, s := range e.SnapshotParts {

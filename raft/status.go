@@ -82,7 +82,10 @@ func (r *Raft) Peers() []PeerStatus {
 	}
 	list := make([]PeerStatus, 0, len(r.lead.peers))
 	for _, p := range r.lead.peers {
-		ps := PeerStatus{ID: p.id, State: p.state.String(), Match: p.match, Missing: p.catchUpTarget, Next: p.next, InFlight: len(p.window.requests), Silent: r.now - p.lastHeard}
+		ps := PeerStatus{
+			ID: p.id, State: p.state.String(), Match: p.match, Missing: p.catchUpTarget, Next: p.next,
+			InFlight: len(p.window.requests), Silent: r.now - p.lastHeard,
+		}
 		if p.snapshot != nil {
 			ps.Sending = p.snapshot.offset
 		}
@@ -118,7 +121,8 @@ func (s Status) String() string {
 		fmt.Fprintf(&b, "\ntransfer to %s", s.Transfer)
 	}
 	for _, p := range s.Peers {
-		fmt.Fprintf(&b, "\n%s %-9s  match %d next %d in flight %d silent %v", p.ID, p.State, p.Match, p.Next, p.InFlight, p.Silent)
+		fmt.Fprintf(&b, "\n%s %-9s  match %d next %d in flight %d silent %v",
+			p.ID, p.State, p.Match, p.Next, p.InFlight, p.Silent)
 		if p.Sending > 0 {
 			fmt.Fprintf(&b, " has %d bytes", p.Sending)
 		}

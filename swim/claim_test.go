@@ -58,7 +58,8 @@ func TestPrecedenceTable(t *testing.T) {
 	for _, incoming := range all {
 		for _, known := range all {
 			if got, want := supersedes(incoming, known), naiveSupersedes(incoming, known); got != want {
-				t.Errorf("supersedes(%v/%d, %v/%d) = %v, want %v", incoming.state, incoming.incarnation, known.state, known.incarnation, got, want)
+				t.Errorf("supersedes(%v/%d, %v/%d) = %v, want %v",
+					incoming.state, incoming.incarnation, known.state, known.incarnation, got, want)
 			}
 			if supersedes(incoming, known) && supersedes(known, incoming) {
 				t.Errorf("%v/%d and %v/%d supersede each other", incoming.state, incoming.incarnation, known.state, known.incarnation)

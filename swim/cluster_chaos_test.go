@@ -181,12 +181,19 @@ func TestMemoryPerMember(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
-	tags, err := encodeTags(map[string]string{"role": "consul", "dc": "dc1", "id": "0f4b2c9e-1d2f-4a6b-8c7d-0123456789ab", "build": "1.0.0", "port": "8300", "vsn": "1"})
+	tags, err := encodeTags(map[string]string{
+		"role": "consul", "dc": "dc1", "id": "0f4b2c9e-1d2f-4a6b-8c7d-0123456789ab", "build": "1.0.0", "port": "8300", "vsn": "1",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := range n {
-		m := &member{description: &description{Name: fmt.Sprintf("node-%06d.dc1", i), ID: fmt.Sprintf("0f4b2c9e-1d2f-4a6b-8c7d-%012d", i), Addr: hostAddr(10 + i), Protocols: supportedProtocols, encodedTags: tags}}
+		m := &member{
+			description: &description{
+				Name: fmt.Sprintf("node-%06d.dc1", i), ID: fmt.Sprintf("0f4b2c9e-1d2f-4a6b-8c7d-%012d", i),
+				Addr: hostAddr(10 + i), Protocols: supportedProtocols, encodedTags: tags,
+			},
+		}
 		p.Packet(time.Duration(i), hostAddr(2), buildMessage(appendClaim(nil, m, "")))
 		p.Effects()
 	}

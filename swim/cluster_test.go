@@ -276,7 +276,8 @@ func (cl *cluster) recordEvent(n *node, ev Event) {
 
 func describeEvent(ev Event) string {
 	if ev.Kind == Conflict {
-		return fmt.Sprintf("conflict: %s is %s at %v, also claimed by %s at %v", ev.Member.Name, ev.Other.ID, ev.Other.Addr.Addr(), ev.Member.ID, ev.Member.Addr.Addr())
+		return fmt.Sprintf("conflict: %s is %s at %v, also claimed by %s at %v",
+			ev.Member.Name, ev.Other.ID, ev.Other.Addr.Addr(), ev.Member.ID, ev.Member.Addr.Addr())
 	}
 	return fmt.Sprintf("%s %v", ev.Member.Name, ev.Kind)
 }

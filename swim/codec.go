@@ -72,7 +72,8 @@ func checksum(b []byte) uint32 {
 func openMessage(b []byte, label string) (*wire.Reader, error) {
 	r := wire.NewReader(b)
 	if version := r.Byte(); r.Err() == nil && (version < MinProtocol || version > ProtocolVersion) {
-		return nil, fmt.Errorf("%w: %d, this member supports %d to %d", errVersion, version, MinProtocol, ProtocolVersion)
+		return nil, fmt.Errorf("%w: %d, this member supports %d to %d",
+			errVersion, version, MinProtocol, ProtocolVersion)
 	}
 	sum := r.Next(4)
 	if r.Err() != nil {

@@ -60,8 +60,10 @@ func TestSectionBytes(t *testing.T) {
 		{"dead", "\x12\x11\xac\x02\x05web-1\x1f\xab\xaaH\x04db-1", appendClaim(nil, exampleMember(Dead), "db-1")},
 		{"left", "\x13\x11\xac\x02\x05web-1\x1f\xab\xaaH\x04db-1", appendClaim(nil, exampleMember(Left), "db-1")},
 		{"pruned", "\x14\x11\xac\x02\x05web-1\x1f\xab\xaaH\x04db-1", appendClaim(nil, exampleMember(Pruned), "db-1")},
-		{"event", "\x18\x24\xac\x02\x01\x02\x03\x04\x05\x06\x07\x08\x09\x0a\x0b\x0c\x0d\x0e\x0f\x10\x06deploy\x02v2\x01n\x03web\x01t", appendEvent(nil, exampleEvent)},
-		{"dead record", "\x02\x5a\xac\x02\x05web-1\x042f1c\x04\x0a\x01\x02\x03\x20\x6d\x01\x01\x07\x02dc\x03one", appendRecord(nil, exampleMember(Dead), 0)},
+		{"event", "\x18\x24\xac\x02\x01\x02\x03\x04\x05\x06\x07\x08\x09\x0a\x0b\x0c\x0d\x0e\x0f\x10\x06deploy\x02v2\x01n\x03web\x01t",
+			appendEvent(nil, exampleEvent)},
+		{"dead record", "\x02\x5a\xac\x02\x05web-1\x042f1c\x04\x0a\x01\x02\x03\x20\x6d\x01\x01\x07\x02dc\x03one",
+			appendRecord(nil, exampleMember(Dead), 0)},
 		{"message", "\x01\x3fcL[\x03lab\x03\x01\x05", setChecksum(appendAck(appendHeader(nil, "lab"), kindNack, 5, nil))},
 	} {
 		if string(c.got) != c.want {
@@ -87,16 +89,19 @@ func TestSectionRoundTrip(t *testing.T) {
 	for state := Alive; state <= Pruned; state++ {
 		m := exampleMember(state)
 		list := append(wire.AppendUvarint(nil, 1), appendRecord(nil, m, 0)...)
-		got, unknown, err := decode(buildMessage(appendClaim(nil, m, "db-1"), appendSection(nil, 200, []byte("new")), appendSection(nil, kindMembers, list)))
+		got, unknown, err := decode(buildMessage(appendClaim(nil, m, "db-1"), appendSection(nil, 200, []byte("new")),
+			appendSection(nil, kindMembers, list)))
 		if err != nil || unknown != 1 || len(got) != 2 {
 			t.Fatalf("%v: decode = %d sections, %d unknown, error %v; want 2, 1, nil", state, len(got), unknown, err)
 		}
-		if c := got[0].claim; c.versionedState != m.versionedState() || string(c.Name) != m.Name || state != Alive && string(c.accuser) != "db-1" {
+		if c := got[0].claim; c.versionedState != m.versionedState() || string(c.Name) != m.Name ||
+			state != Alive && string(c.accuser) != "db-1" {
 			t.Errorf("%v: decoded claim %+v does not match the member", state, c)
 		}
 		r := got[1].records[0]
 		decoded := newDescription(r.claim)
-		if r.versionedState != m.versionedState() || decoded.ID != m.ID || decoded.Addr != m.Addr || decoded.Tags["dc"] != "one" || decoded.Protocols != supportedProtocols {
+		if r.versionedState != m.versionedState() || decoded.ID != m.ID || decoded.Addr != m.Addr || decoded.Tags["dc"] != "one" ||
+			decoded.Protocols != supportedProtocols {
 			t.Errorf("%v: decoded record %+v does not match the member", state, r)
 		}
 		if want := 90 * time.Second; !state.Live() && r.age != want || state.Live() && r.age != 0 {
@@ -134,15 +139,20 @@ func TestInvalidMessageIsRejected(t *testing.T) {
 		{"event without a name", appendEvent(nil, UserEvent{Time: 1}), wire.ErrValue},
 		{"event with time 0", appendEvent(nil, UserEvent{Name: "e"}), wire.ErrValue},
 		{"event time over the limit", appendEvent(nil, UserEvent{Name: "e", Time: maxLamport + 1}), wire.ErrValue},
-		{"event with a long payload", appendEvent(nil, UserEvent{Name: "e", Time: 1, Payload: make([]byte, MaxEventPayload+1)}), wire.ErrTooLong},
-		{"event with a long filter", appendEvent(nil, UserEvent{Name: "e", Time: 1, Filter: EventFilter{Tag: long[:MaxEventFilter+1]}}), wire.ErrTooLong},
+		{"event with a long payload",
+			appendEvent(nil, UserEvent{Name: "e", Time: 1, Payload: make([]byte, MaxEventPayload+1)}), wire.ErrTooLong},
+		{"event with a long filter",
+			appendEvent(nil, UserEvent{Name: "e", Time: 1, Filter: EventFilter{Tag: long[:MaxEventFilter+1]}}), wire.ErrTooLong},
 		{"clock over the limit", appendSection(nil, kindClock, wire.AppendUvarint(nil, maxLamport+1)), wire.ErrValue},
 		{"protocol 0", alive(func(m *member) { m.Protocols = Protocols{0, 1} }), wire.ErrValue},
 		{"port 0", alive(func(m *member) { m.Addr = netip.MustParseAddrPort("10.0.0.1:0") }), wire.ErrValue},
 		{"unspecified address", alive(func(m *member) { m.Addr = netip.MustParseAddrPort("0.0.0.0:1") }), wire.ErrValue},
 		{"more records than bytes", appendSection(nil, kindMembers, []byte{200, 1}), wire.ErrShort},
 		// One record, whose state byte is replaced with 5 (Pruned+1).
-		{"unknown state", appendSection(nil, kindMembers, append([]byte{1, 5}, appendRecord(nil, exampleMember(Alive), 0)[1:]...)), wire.ErrValue},
+		{
+			"unknown state", appendSection(nil, kindMembers, append([]byte{1, 5}, appendRecord(nil, exampleMember(Alive), 0)[1:]...)),
+			wire.ErrValue,
+		},
 	} {
 		if _, _, err := decode(buildMessage(c.body)); !errors.Is(err, c.want) {
 			t.Errorf("%s: decode error = %v, want %v", c.name, err, c.want)
@@ -194,7 +204,10 @@ func newTestPool(t testing.TB) *Pool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range []*member{{description: &description{Name: "db-1", ID: "aa", Protocols: supportedProtocols, Addr: hostAddr(2)}}, {description: &description{Name: "db-2", ID: "bb", Protocols: supportedProtocols, Addr: hostAddr(3)}}} {
+	for _, m := range []*member{
+		{description: &description{Name: "db-1", ID: "aa", Protocols: supportedProtocols, Addr: hostAddr(2)}},
+		{description: &description{Name: "db-2", ID: "bb", Protocols: supportedProtocols, Addr: hostAddr(3)}},
+	} {
 		p.Packet(0, hostAddr(2), buildMessage(appendClaim(nil, m, "")))
 	}
 	return p
@@ -229,7 +242,8 @@ func FuzzMessage(f *testing.F) {
 		}
 		for _, s := range sections {
 			for _, r := range append(s.records, record{claim: s.claim}) {
-				if len(r.Name) > MaxName || len(r.ID) > MaxID || len(r.Tags) > MaxTags || r.incarnation > maxIncarnation || r.state > Pruned {
+				if len(r.Name) > MaxName || len(r.ID) > MaxID || len(r.Tags) > MaxTags ||
+					r.incarnation > maxIncarnation || r.state > Pruned {
 					t.Fatalf("decoded record exceeds a limit: %+v", r)
 				}
 			}

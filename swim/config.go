@@ -164,7 +164,8 @@ func (c *Config) validate() error {
 	case c.Rand == nil:
 		reason = "no source of randomness"
 	case c.ProbeTimeout <= 0 || c.ProbeInterval <= c.ProbeTimeout:
-		reason = fmt.Sprintf("probe timeout %v must be positive and less than the probe interval %v", c.ProbeTimeout, c.ProbeInterval)
+		reason = fmt.Sprintf("probe timeout %v must be positive and less than the probe interval %v",
+			c.ProbeTimeout, c.ProbeInterval)
 	case c.TCPTimeout <= 0 || c.ReapAfter <= 0 || c.LeaveTimeout <= 0:
 		reason = "TCPTimeout, ReapAfter and LeaveTimeout must be positive"
 	case c.SuspicionMult < 1 || c.SuspicionMaxMult < 1 || c.RetransmitMult < 1:

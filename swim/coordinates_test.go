@@ -66,7 +66,8 @@ func TestOnlyDirectAckUpdatesCoordinate(t *testing.T) {
 		if len(p.probes) > 0 {
 			t.Errorf("%s: ack did not complete the probe", c.name)
 		}
-		if s := p.Stats().Places; s.Updates != c.wantUpdates || s.Refused != c.wantRejected || (before != after) != (c.wantUpdates > 0) || enabled == c.disabled {
+		if s := p.Stats().Places; s.Updates != c.wantUpdates || s.Refused != c.wantRejected ||
+			(before != after) != (c.wantUpdates > 0) || enabled == c.disabled {
 			t.Errorf("%s: unexpected result: stats %+v, moved %v, enabled %v", c.name, s, before != after, enabled)
 		}
 	}

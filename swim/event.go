@@ -94,10 +94,12 @@ func (e *UserEvent) validate() error {
 		n, limit int
 	}{
 		{"name", len(e.Name), MaxEventName}, {"payload", len(e.Payload), MaxEventPayload},
-		{"node filter", len(f.Node), MaxEventFilter}, {"service filter", len(f.Service), MaxEventFilter}, {"tag filter", len(f.Tag), MaxEventFilter},
+		{"node filter", len(f.Node), MaxEventFilter}, {"service filter", len(f.Service), MaxEventFilter},
+		{"tag filter", len(f.Tag), MaxEventFilter},
 	} {
 		if field.n > field.limit {
-			return fmt.Errorf("swim: fire event %.40q: %s is %d bytes, limit is %d: %w", e.Name, field.name, field.n, field.limit, ErrEventTooLarge)
+			return fmt.Errorf("swim: fire event %.40q: %s is %d bytes, limit is %d: %w",
+				e.Name, field.name, field.n, field.limit, ErrEventTooLarge)
 		}
 	}
 	return nil
@@ -217,7 +219,9 @@ func decodeEvent(r *wire.Reader) UserEvent {
 	copy(e.ID[:], r.Next(len(e.ID)))
 	e.Name = r.String(MaxEventName)
 	e.Payload = bytes.Clone(r.Bytes(MaxEventPayload))
-	e.Filter = EventFilter{Node: r.String(MaxEventFilter), Service: r.String(MaxEventFilter), Tag: r.String(MaxEventFilter)}
+	e.Filter = EventFilter{
+		Node: r.String(MaxEventFilter), Service: r.String(MaxEventFilter), Tag: r.String(MaxEventFilter),
+	}
 	if e.Name == "" || e.Time == 0 {
 		r.Fail(fmt.Errorf("%w: event without a name or a time", wire.ErrValue))
 	}

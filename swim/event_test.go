@@ -39,7 +39,8 @@ func TestEventIsAcceptedAtMostOnce(t *testing.T) {
 				received[u.ID]++
 			}
 			if len(p.events.recent) > maxEvents || !slices.IsSortedFunc(p.events.recent, UserEvent.compare) {
-				t.Fatalf("seed %d: %d recent events, sorted = %v; want at most maxEvents, sorted", seed, len(p.events.recent), slices.IsSortedFunc(p.events.recent, UserEvent.compare))
+				t.Fatalf("seed %d: %d recent events, sorted = %v; want at most maxEvents, sorted",
+					seed, len(p.events.recent), slices.IsSortedFunc(p.events.recent, UserEvent.compare))
 			}
 		}
 		for id, n := range received {
@@ -59,7 +60,11 @@ func TestEventIsAcceptedAtMostOnce(t *testing.T) {
 func TestFloodOfEventsAndLeavesStaysWithinLimits(t *testing.T) {
 	p := newTestPool(t)
 	for i := range 10_000 {
-		m := &member{description: &description{Name: fmt.Sprint("m", i), ID: fmt.Sprint("id", i), Addr: hostAddr(100 + i%60000), Protocols: supportedProtocols}}
+		m := &member{
+			description: &description{
+				Name: fmt.Sprint("m", i), ID: fmt.Sprint("id", i), Addr: hostAddr(100 + i%60000), Protocols: supportedProtocols,
+			},
+		}
 		p.Packet(1, hostAddr(2), buildMessage(appendClaim(nil, m, "")))
 		m.State = Left
 		p.Packet(1, hostAddr(2), buildMessage(appendClaim(nil, m, m.Name)))
@@ -73,8 +78,10 @@ func TestFloodOfEventsAndLeavesStaysWithinLimits(t *testing.T) {
 		}
 	}
 	st := p.Stats()
-	if st.Queued > maxQueue || p.queue.bytes > maxQueueBytes || st.Events.Queued > maxEventQueue || p.events.queue.bytes > maxEventQueueBytes {
-		t.Errorf("queues exceed their limits: %d updates (%d bytes), %d events (%d bytes)", st.Queued, p.queue.bytes, st.Events.Queued, p.events.queue.bytes)
+	if st.Queued > maxQueue || p.queue.bytes > maxQueueBytes || st.Events.Queued > maxEventQueue ||
+		p.events.queue.bytes > maxEventQueueBytes {
+		t.Errorf("queues exceed their limits: %d updates (%d bytes), %d events (%d bytes)",
+			st.Queued, p.queue.bytes, st.Events.Queued, p.events.queue.bytes)
 	}
 	if len(p.events.recent) != maxEvents || st.Dropped.Full == 0 {
 		t.Errorf("%d recent events and %d drops, want maxEvents and at least one drop", len(p.events.recent), st.Dropped.Full)
@@ -112,7 +119,8 @@ func TestFireRejectsOversizedEvent(t *testing.T) {
 	long := strings.Repeat("x", MaxEventName+1)
 	for _, e := range []UserEvent{
 		{Name: long}, {Name: "e", Payload: make([]byte, MaxEventPayload+1)},
-		{Name: "e", Filter: EventFilter{Node: long}}, {Name: "e", Filter: EventFilter{Service: long}}, {Name: "e", Filter: EventFilter{Tag: long}},
+		{Name: "e", Filter: EventFilter{Node: long}}, {Name: "e", Filter: EventFilter{Service: long}},
+		{Name: "e", Filter: EventFilter{Tag: long}},
 	} {
 		if _, err := p.Fire(1, e); !errors.Is(err, ErrEventTooLarge) {
 			t.Errorf("Fire(%d-byte name, %d-byte payload) = %v, want ErrEventTooLarge", len(e.Name), len(e.Payload), err)

@@ -140,7 +140,8 @@ func checkQueue(t *testing.T, q *queue) {
 		}
 	}
 	if bytes != q.bytes || superseded != q.superseded || current != q.len() {
-		t.Fatalf("tiers hold %d updates (%d bytes) and %d superseded, but the counters are %d, %d and %d", current, bytes, superseded, q.len(), q.bytes, q.superseded)
+		t.Fatalf("tiers hold %d updates (%d bytes) and %d superseded, but the counters are %d, %d and %d",
+			current, bytes, superseded, q.len(), q.bytes, q.superseded)
 	}
 	if q.len() > q.maxLen || bytes > q.maxBytes || superseded > maxSuperseded+q.len()+1 {
 		t.Fatalf("queue exceeds its limits: %d updates (%d bytes), %d superseded", current, bytes, superseded)

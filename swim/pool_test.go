@@ -79,7 +79,10 @@ func TestRelaysAndExchangesAreBounded(t *testing.T) {
 		t.Errorf("got %d exchanges, want maxExchanges", len(p.exchanges))
 	}
 	for i := range 3 * maxConflicts {
-		rival := &member{description: &description{Name: "db-1", ID: fmt.Sprint(i), Protocols: supportedProtocols, Addr: hostAddr(50 + i)}, Incarnation: 9}
+		rival := &member{
+			description: &description{Name: "db-1", ID: fmt.Sprint(i), Protocols: supportedProtocols, Addr: hostAddr(50 + i)},
+			Incarnation: 9,
+		}
 		p.Packet(3, hostAddr(2), buildMessage(appendClaim(nil, rival, "")))
 	}
 	if len(p.conflicts) > maxConflicts {
@@ -155,7 +158,9 @@ func declareDead(t *testing.T, p *Pool, dead *member) {
 // later or has stale state for it.
 func TestPushPullNeverResurrects(t *testing.T) {
 	p := newTestPool(t)
-	dead := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supportedProtocols, Addr: hostAddr(2)}, State: Dead, stateChangedAt: 0}
+	dead := &member{
+		description: &description{Name: "db-1", ID: "aa", Protocols: supportedProtocols, Addr: hostAddr(2)}, State: Dead, stateChangedAt: 0,
+	}
 	declareDead(t, p, dead)
 	alive := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supportedProtocols, Addr: hostAddr(2)}}
 	if _, err := p.StreamRequest(p.now, hostAddr(3), pushPullMessage(alive, p.now)); err != nil {
@@ -206,7 +211,10 @@ func TestDeadRecordInPushPullStartsSuspicion(t *testing.T) {
 // accuser however often it is received.
 func TestPushPullDoesNotConfirmSuspicion(t *testing.T) {
 	p := newTestPool(t)
-	suspect := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supportedProtocols, Addr: hostAddr(2)}, State: Suspect, suspicion: &suspicion{accusers: []string{"x"}}}
+	suspect := &member{
+		description: &description{Name: "db-1", ID: "aa", Protocols: supportedProtocols, Addr: hostAddr(2)},
+		State:       Suspect, suspicion: &suspicion{accusers: []string{"x"}},
+	}
 	for range 5 {
 		if _, err := p.StreamRequest(1, hostAddr(3), pushPullMessage(suspect, 1)); err != nil {
 			t.Fatal(err)
@@ -396,7 +404,10 @@ const corruptionRounds = 20_000
 func TestNewNodeMayReuseDeadNodeAddress(t *testing.T) {
 	p := newTestPool(t)
 	newMember := func(id string, incarnation Incarnation, state State) *member {
-		return &member{description: &description{Name: "db-1", ID: id, Protocols: supportedProtocols, Addr: hostAddr(2)}, State: state, Incarnation: incarnation}
+		return &member{
+			description: &description{Name: "db-1", ID: id, Protocols: supportedProtocols, Addr: hostAddr(2)},
+			State:       state, Incarnation: incarnation,
+		}
 	}
 	p.Packet(0, hostAddr(3), buildMessage(appendClaim(nil, newMember("aa", 3, Alive), "")))
 	declareDead(t, p, newMember("aa", 3, Dead))
@@ -422,7 +433,9 @@ func TestLargePoolSendsMemberListToJoinerOnce(t *testing.T) {
 	if n := len(host.handleJoinRequest(claim{Name: []byte("new"), ID: []byte("new"), Addr: hostAddr(200)})); n > fullSize/50 {
 		t.Errorf("first response is %d bytes, want at most 2%% of the full state (%d bytes)", n, fullSize)
 	}
-	sections, err := host.decodeStream(host.frame(host.handleJoinRequest(claim{Name: []byte(rejoiner.Name), ID: []byte(rejoiner.ID), Addr: rejoiner.Addr})))
+	sections, err := host.decodeStream(host.frame(host.handleJoinRequest(claim{
+		Name: []byte(rejoiner.Name), ID: []byte(rejoiner.ID), Addr: rejoiner.Addr,
+	})))
 	if err != nil || len(sections[0].records) != 2 || string(sections[0].records[1].Name) != rejoiner.Name {
 		t.Errorf("response to a rejoining member lacks its own record: %v", err)
 	}
@@ -437,7 +450,9 @@ func TestLargePoolSendsMemberListToJoinerOnce(t *testing.T) {
 func TestAddFailedSpreadsTheEntry(t *testing.T) {
 	p, other := newTestPool(t), newTestPool(t)
 	old := Member{Name: "old", ID: "cc", Addr: hostAddr(9), Tags: map[string]string{"role": "consul"}}
-	for _, m := range []Member{{Name: "db-1", ID: "cc", Addr: old.Addr}, {Name: "web-1", ID: "cc", Addr: old.Addr}, {Name: "no-id", Addr: old.Addr}} {
+	for _, m := range []Member{
+		{Name: "db-1", ID: "cc", Addr: old.Addr}, {Name: "web-1", ID: "cc", Addr: old.Addr}, {Name: "no-id", Addr: old.Addr},
+	} {
 		if p.AddFailed(0, m) {
 			t.Errorf("AddFailed(%+v) = true", m)
 		}

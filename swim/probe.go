@@ -264,7 +264,10 @@ func (p *Pool) handlePingReq(requester netip.AddrPort, req *probeBody) {
 		p.stats.Dropped.Full++
 		return
 	}
-	r := relay{seq: p.nextSeq(), originSeq: req.seq, requester: requester, nackPending: req.wantNack, deadline: p.now + p.cfg.ProbeInterval}
+	r := relay{
+		seq: p.nextSeq(), originSeq: req.seq, requester: requester, nackPending: req.wantNack,
+		deadline: p.now + p.cfg.ProbeInterval,
+	}
 	if r.nackPending {
 		// Send the nack early enough to reach the requester before its period ends. The
 		// requester has already spent one timeout, which in a WAN pool is most of the period.

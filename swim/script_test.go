@@ -82,7 +82,10 @@ func (s *scriptRunner) startCluster(c script.Command) string {
 	if err != nil {
 		return err.Error()
 	}
-	*s.cluster = cluster{t: s.cluster.t, hosts: map[int]*node{}, rng: s.cluster.rng, configure: s.cluster.configure, onSent: s.cluster.onSent, onStep: s.cluster.onStep, onEvent: s.cluster.onEvent, onUserEvent: s.cluster.onUserEvent}
+	*s.cluster = cluster{
+		t: s.cluster.t, hosts: map[int]*node{}, rng: s.cluster.rng, configure: s.cluster.configure, onSent: s.cluster.onSent,
+		onStep: s.cluster.onStep, onEvent: s.cluster.onEvent, onUserEvent: s.cluster.onUserEvent,
+	}
 	if c.Has("seed") {
 		s.cluster.rng = newCluster(s.cluster.t, uint64(c.Int("seed", 1))).rng
 	}

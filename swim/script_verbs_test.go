@@ -145,7 +145,8 @@ func (s *scriptRunner) until(c script.Command) string {
 func (s *scriptRunner) members(c script.Command) string {
 	var lines []string
 	for _, m := range s.cluster.node(c.Arg(0)).pool.Members() {
-		lines = append(lines, strings.TrimSpace(fmt.Sprintf("%-3s %-8s %-7s incarnation %d  %v  %s", m.Name, m.ID, m.State, m.Incarnation, m.Addr.Addr(), formatTags(m.Tags))))
+		lines = append(lines, strings.TrimSpace(fmt.Sprintf("%-3s %-8s %-7s incarnation %d  %v  %s",
+			m.Name, m.ID, m.State, m.Incarnation, m.Addr.Addr(), formatTags(m.Tags))))
 	}
 	return strings.Join(lines, "\n")
 }

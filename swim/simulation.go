@@ -106,7 +106,9 @@ func (p *Pool) Learn(now time.Duration, pools []*Pool) {
 		if s.byName[peer.self.Name] != nil || len(s.byName) >= MaxMembers {
 			continue
 		}
-		added = append(added, member{description: peer.self.description, Incarnation: peer.self.Incarnation, stateChangedAt: p.now})
+		added = append(added, member{
+			description: peer.self.description, Incarnation: peer.self.Incarnation, stateChangedAt: p.now,
+		})
 		m := &added[len(added)-1]
 		s.byName[m.Name] = m
 		s.ring = append(s.ring, m)

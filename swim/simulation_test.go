@@ -8,7 +8,10 @@ import (
 )
 
 func TestInspectDecodesProbesAndClaims(t *testing.T) {
-	m := &member{description: &description{Name: "b", ID: "id-b", Addr: netip.MustParseAddrPort("10.0.0.2:8301"), Protocols: supportedProtocols}, Incarnation: 3}
+	m := &member{
+		description: &description{Name: "b", ID: "id-b", Addr: netip.MustParseAddrPort("10.0.0.2:8301"), Protocols: supportedProtocols},
+		Incarnation: 3,
+	}
 	b := appendHeader(nil, "label")
 	b = appendPingReq(b, 7, m, true)
 	b = appendClaim(b, m, "")

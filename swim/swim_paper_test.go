@@ -50,7 +50,8 @@ func TestMeanFirstDetectionTime(t *testing.T) {
 		}
 		mean := periods / float64(trials)
 		want := math.E / (math.E - 1)
-		tolerance := 4 * 0.97 / math.Sqrt(float64(trials)) // four standard errors; 0.97 is about the standard deviation of the geometric distribution
+		// four standard errors; 0.97 is about the standard deviation of the geometric distribution
+		tolerance := 4 * 0.97 / math.Sqrt(float64(trials))
 		if math.Abs(mean-want) > tolerance {
 			t.Errorf("n = %d: mean detection period = %.3f over %d trials, want %.3f +- %.3f", n, mean, trials, want, tolerance)
 		}

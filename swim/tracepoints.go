@@ -33,7 +33,8 @@ var (
 	traceMemberFailed   = tracepoint.New("swim: %s failed at incarnation %d, reported by %s")
 	traceMemberLeft     = tracepoint.New("swim: %s %v at incarnation %d, reported by %s")
 	traceMemberReaped   = tracepoint.New("swim: reaped %s, %v since %v")
-	traceConflict       = tracepoint.New("swim: conflict: name %s, held by node %s at %v, is also claimed by node %s at %v")
+	traceConflict       = tracepoint.New(
+		"swim: conflict: name %s, held by node %s at %v, is also claimed by node %s at %v")
 
 	// This member.
 	traceJoined              = tracepoint.New("swim: joined through %v at incarnation %d")

@@ -27,7 +27,8 @@ type csrfGuard struct {
 // ServeHTTP implements http.Handler.
 func (g csrfGuard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if g.isCrossSiteWrite(r) {
-		early.Reject(w, r, "Access is restricted: a web page from "+r.Header.Get("Origin")+" may not write to this agent", http.StatusForbidden)
+		early.Reject(w, r, "Access is restricted: a web page from "+r.Header.Get("Origin")+
+			" may not write to this agent", http.StatusForbidden)
 		return
 	}
 	g.next.ServeHTTP(w, r)

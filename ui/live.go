@@ -42,7 +42,8 @@ const (
 	keepaliveInterval = 5 * time.Second
 )
 
-var tooManyPatterns = "at most " + strconv.Itoa(maxPatterns) + " filters that use \"matches\" can be active; close another tab"
+var tooManyPatterns = "at most " + strconv.Itoa(maxPatterns) +
+	" filters that use \"matches\" can be active; close another tab"
 
 // update is one line of the stream: the latest result of one query.
 type update struct {
@@ -101,7 +102,8 @@ func (p *pageHandler) serveLive(w http.ResponseWriter, r *http.Request) {
 	for i, query := range queries {
 		if slices.ContainsFunc(paramsOf(query)["filter"], pattern.MayBeIn) {
 			if patterns++; patterns > maxPatterns {
-				_ = s.send(update{Ask: i, Status: http.StatusBadRequest, Leader: true, Error: tooManyPatterns}) // as if the query had failed
+				// as if the query had failed
+				_ = s.send(update{Ask: i, Status: http.StatusBadRequest, Leader: true, Error: tooManyPatterns})
 				continue
 			}
 		}
@@ -130,7 +132,8 @@ func (p *pageHandler) watch(ctx context.Context, r *http.Request, position int, 
 			return
 		}
 		result.Ask, result.Index = position, next
-		content := append([]byte(result.Error+strconv.Itoa(result.Status)+strconv.FormatBool(result.Leader)+strconv.FormatBool(result.Filtered)), result.Body...)
+		content := append([]byte(result.Error+strconv.Itoa(result.Status)+strconv.FormatBool(result.Leader)+
+			strconv.FormatBool(result.Filtered)), result.Body...)
 		sum := maphash.Bytes(seed, content)
 		changed := sum != lastHash
 		lastHash = sum

@@ -65,7 +65,8 @@ func TestIndexPageHasRelativeAPIPath(t *testing.T) {
 
 func TestOtherPathsReachAPI(t *testing.T) {
 	for _, c := range []struct{ path, target string }{{"/ui/", "/v1/kv/ui/"}, {"/ui/", "/other"}, {"/", "/v1/kv/a//b"}} {
-		if got, want := readBody(t, serve(New(Config{On: true, Path: c.path}, echoAPI), "GET", c.target)), `"GET `+c.target+`"`; got != want {
+		if got, want := readBody(t, serve(New(Config{On: true, Path: c.path}, echoAPI), "GET", c.target)),
+			`"GET `+c.target+`"`; got != want {
 			t.Errorf("GET %s = %s, want %s", c.target, got, want)
 		}
 	}

@@ -91,7 +91,8 @@ func (s *Store) Write(ctx context.Context, cmd []byte) (state.Result, error) {
 	if s.Fail != nil {
 		return state.Result{}, s.Fail
 	}
-	if max(s.View().Level, state.RequiredLevel([][]byte{cmd})) >= state.HistoryLevel && s.View().NeedsStamp(cmd, false) {
+	if max(s.View().Level, state.RequiredLevel([][]byte{cmd})) >= state.HistoryLevel &&
+		s.View().NeedsStamp(cmd, false) {
 		cmd = state.Stamp(cmd, time.Date(2030, 1, 2, 13, 0, 0, 0, time.UTC), state.Accessor(ctx))
 	}
 	view, res, notify, err := s.view.Load().Apply(cmd)
@@ -154,9 +155,11 @@ func healthyReport() server.Health {
 	h := server.Health{Healthy: true, FailureTolerance: 1}
 	for i := 1; i <= 3; i++ {
 		h.Servers = append(h.Servers, server.ServerHealth{
-			ID: raft.NodeID(fmt.Sprintf("id-%d", i)), Name: fmt.Sprintf("n%d", i), Address: fmt.Sprintf("10.0.0.%d:8300", i),
-			Gossip: "alive", Version: "0.1.0", Leader: i == 1, Voter: true, Healthy: true,
-			StableFor: time.Hour, LastContact: time.Duration(i-1) * 12500 * time.Microsecond, LastTerm: 4, LastIndex: 10,
+			ID: raft.NodeID(fmt.Sprintf("id-%d", i)), Name: fmt.Sprintf("n%d", i),
+			Address: fmt.Sprintf("10.0.0.%d:8300", i),
+			Gossip:  "alive", Version: "0.1.0", Leader: i == 1, Voter: true, Healthy: true,
+			StableFor: time.Hour, LastContact: time.Duration(i-1) * 12500 * time.Microsecond,
+			LastTerm: 4, LastIndex: 10,
 		})
 	}
 	return h
@@ -165,7 +168,9 @@ func healthyReport() server.Health {
 // RaftServers implements api.Operator. It returns the servers in Health.
 func (s *Store) RaftServers() (servers []api.RaftServer, index uint64) {
 	for _, h := range s.Health.Servers {
-		servers = append(servers, api.RaftServer{ID: string(h.ID), Node: h.Name, Address: h.Address, Leader: h.Leader, Voter: h.Voter})
+		servers = append(servers, api.RaftServer{
+			ID: string(h.ID), Node: h.Name, Address: h.Address, Leader: h.Leader, Voter: h.Voter,
+		})
 	}
 	return servers, 7
 }
@@ -237,16 +242,21 @@ func (a *Agent) Members(wan bool) []api.Member {
 		return nil
 	}
 	return []api.Member{
-		{Name: "n1", Addr: "10.0.0.1", Port: 8301, Status: api.MemberAlive, ProtocolMin: 1, ProtocolMax: 1, ProtocolCur: 1,
+		{Name: "n1", Addr: "10.0.0.1", Port: 8301, Status: api.MemberAlive,
+			ProtocolMin: 1, ProtocolMax: 1, ProtocolCur: 1,
 			Tags: map[string]string{"role": "consul", "dc": "dc1", "build": "0.1.0:abc", "port": "8300"}},
-		{Name: "web1", Addr: "10.0.0.11", Port: 8301, Status: api.MemberFailed, ProtocolMin: 1, ProtocolMax: 1, ProtocolCur: 1},
+		{Name: "web1", Addr: "10.0.0.11", Port: 8301, Status: api.MemberFailed,
+			ProtocolMin: 1, ProtocolMax: 1, ProtocolCur: 1},
 	}
 }
 
 // Self implements api.Agent.
 func (a *Agent) Self() api.Self {
 	return api.Self{
-		Config: api.SelfConfig{Datacenter: "dc1", NodeName: "n1", NodeID: "1b662d97-8b5c-3cc2-0ac0-96f55ad423b5", Server: true, Version: "0.1.0"},
+		Config: api.SelfConfig{
+			Datacenter: "dc1", NodeName: "n1", NodeID: "1b662d97-8b5c-3cc2-0ac0-96f55ad423b5",
+			Server: true, Version: "0.1.0",
+		},
 		Member: a.Members(false)[0],
 		Stats:  map[string]map[string]string{"raft": {"state": "Leader", "term": "4"}},
 	}
@@ -438,7 +448,9 @@ func (a *Agent) UpdateTTL(_ context.Context, id, status, output string) error {
 		service = ""
 	}
 	a.checks = slices.DeleteFunc(a.checks, func(c *catalog.Check) bool { return c.CheckID == id })
-	a.checks = append(a.checks, &catalog.Check{Node: "n1", CheckID: id, Name: id, Status: status, Output: output, ServiceID: service})
+	a.checks = append(a.checks, &catalog.Check{
+		Node: "n1", CheckID: id, Name: id, Status: status, Output: output, ServiceID: service,
+	})
 	return nil
 }
 

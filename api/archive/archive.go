@@ -159,7 +159,8 @@ func Scan(r io.Reader, consume func(state io.Reader, size int64) error) (Meta, e
 	}
 	switch {
 	case meta.Version != SharedVersion && meta.Version != OwnVersion:
-		return Meta{}, fmt.Errorf("archive: unsupported version %d; this program supports %d and %d", meta.Version, SharedVersion, OwnVersion)
+		return Meta{}, fmt.Errorf("archive: unsupported version %d; this program supports %d and %d",
+			meta.Version, SharedVersion, OwnVersion)
 	case meta.Size != c.size:
 		return Meta{}, fmt.Errorf("archive: %s has %d bytes, but %s says %d", stateName, c.size, metaName, meta.Size)
 	}
@@ -252,7 +253,8 @@ func (c *contents) verify() error {
 			return fmt.Errorf("%s has the unexpected line %.100q", sumsName, line)
 		}
 		if c.sums[name] != line {
-			return fmt.Errorf("%s is corrupt: its checksum is %.64s, but %s says %s", name, c.sums[name], sumsName, strings.TrimSpace(line))
+			return fmt.Errorf("%s is corrupt: its checksum is %.64s, but %s says %s",
+				name, c.sums[name], sumsName, strings.TrimSpace(line))
 		}
 		delete(unverified, name)
 	}

@@ -188,7 +188,11 @@ func TestWriteReportsSaveErrors(t *testing.T) {
 		t.Errorf("Write() = %v, want the error from save", err)
 	}
 	calls := 0 // the second call writes a different state
-	if err := Write(io.Discard, sample, func(w io.Writer) error { calls++; _, err := w.Write(make([]byte, calls)); return err }); err == nil {
+	if err := Write(io.Discard, sample, func(w io.Writer) error {
+		calls++
+		_, err := w.Write(make([]byte, calls))
+		return err
+	}); err == nil {
 		t.Error("Write of a state that grows between calls succeeded, want error")
 	}
 }

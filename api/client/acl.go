@@ -44,8 +44,10 @@ type ACL struct {
 
 func newACL(c *Client) ACL {
 	return ACL{
-		ACLTable[Token]{c, "token", "tokens"}, ACLTable[Policy]{c, "policy", "policies"}, ACLTable[Role]{c, "role", "roles"},
-		ACLTable[AuthMethod]{c, "auth-method", "auth-methods"}, ACLTable[BindingRule]{c, "binding-rule", "binding-rules"}, c,
+		ACLTable[Token]{c, "token", "tokens"}, ACLTable[Policy]{c, "policy", "policies"},
+		ACLTable[Role]{c, "role", "roles"},
+		ACLTable[AuthMethod]{c, "auth-method", "auth-methods"},
+		ACLTable[BindingRule]{c, "binding-rule", "binding-rules"}, c,
 	}
 }
 
@@ -98,7 +100,9 @@ func (t ACLTable[T]) Named(ctx context.Context, name string, o QueryOptions) (*T
 
 // List returns the objects. params holds optional endpoint parameters, such as "policy"
 // for tokens. The result omits the Rules of policies and the Config of auth methods.
-func (t ACLTable[T]) List(ctx context.Context, params url.Values, o QueryOptions) (list []T, meta QueryMeta, err error) {
+func (t ACLTable[T]) List(
+	ctx context.Context, params url.Values, o QueryOptions,
+) (list []T, meta QueryMeta, err error) {
 	query := o.params()
 	maps.Copy(query, params)
 	return getWithMeta[[]T](ctx, t.c, aclPath+t.plural, query)
@@ -136,7 +140,9 @@ func (a ACL) Bootstrap(ctx context.Context, secret string) (*Token, error) {
 
 // CreateToken creates a token that expires after ttl on the server's clock, or
 // never if ttl is 0.
-func (a ACL) CreateToken(ctx context.Context, t *Token, ttl time.Duration) (stored *Token, warnings []string, err error) {
+func (a ACL) CreateToken(
+	ctx context.Context, t *Token, ttl time.Duration,
+) (stored *Token, warnings []string, err error) {
 	return a.Tokens.write(ctx, "", struct {
 		*Token
 		ExpirationTTL time.Duration `json:",omitempty"`
@@ -145,7 +151,9 @@ func (a ACL) CreateToken(ctx context.Context, t *Token, ttl time.Duration) (stor
 
 // CloneToken creates a token with the same permissions as an existing one. If
 // description is empty, the original's description is copied.
-func (a ACL) CloneToken(ctx context.Context, accessor, description string) (stored *Token, warnings []string, err error) {
+func (a ACL) CloneToken(
+	ctx context.Context, accessor, description string,
+) (stored *Token, warnings []string, err error) {
 	return a.Tokens.write(ctx, "/"+accessor+"/clone", struct{ Description string }{description})
 }
 
@@ -164,7 +172,9 @@ type ExpandedToken struct {
 }
 
 // ExpandToken returns a token with its policies and roles.
-func (a ACL) ExpandToken(ctx context.Context, accessor string, o QueryOptions) (t ExpandedToken, meta QueryMeta, err error) {
+func (a ACL) ExpandToken(
+	ctx context.Context, accessor string, o QueryOptions,
+) (t ExpandedToken, meta QueryMeta, err error) {
 	return getWithMeta[ExpandedToken](ctx, a.c, aclPath+"token/"+accessor, o.params().with("expanded", true))
 }
 
@@ -182,7 +192,9 @@ func (a ACL) Preview(ctx context.Context, template string, v TemplateVariables) 
 // Login exchanges a bearer token, such as a JWT, for an ACL token. meta is added to the
 // new token's description.
 func (a ACL) Login(ctx context.Context, method, bearer string, meta map[string]string) (*Token, error) {
-	t, _, err := aclRequest[Token](ctx, a.c, "POST", "login", map[string]any{"AuthMethod": method, "BearerToken": bearer, "Meta": meta})
+	t, _, err := aclRequest[Token](ctx, a.c, "POST", "login", map[string]any{
+		"AuthMethod": method, "BearerToken": bearer, "Meta": meta,
+	})
 	return t, err
 }
 

@@ -37,12 +37,16 @@ func (c Catalog) Services(ctx context.Context, o QueryOptions) (tags map[string]
 
 // Service returns the instances of a service that have the given tag, regardless of
 // health. An empty tag matches all instances.
-func (c Catalog) Service(ctx context.Context, name, tag string, o QueryOptions) (list []apitypes.CatalogService, meta QueryMeta, err error) {
+func (c Catalog) Service(
+	ctx context.Context, name, tag string, o QueryOptions,
+) (list []apitypes.CatalogService, meta QueryMeta, err error) {
 	return getWithMeta[[]apitypes.CatalogService](ctx, c.c, "/v1/catalog/service/"+name, o.params().with("tag", tag))
 }
 
 // Node returns the named node and its services, keyed by ID, or nil if the node does
 // not exist.
-func (c Catalog) Node(ctx context.Context, name string, o QueryOptions) (node *apitypes.NodeServices, meta QueryMeta, err error) {
+func (c Catalog) Node(
+	ctx context.Context, name string, o QueryOptions,
+) (node *apitypes.NodeServices, meta QueryMeta, err error) {
 	return getWithMeta[*apitypes.NodeServices](ctx, c.c, "/v1/catalog/node/"+name, o.params())
 }

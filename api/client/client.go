@@ -30,8 +30,9 @@ const maxResponseSize = 1 << 30
 // Config describes how to connect to an agent. The zero value connects to the local
 // agent.
 type Config struct {
-	Address    string       // "host:port", a URL, or "unix:///path"; defaults to $CONSUL_HTTP_ADDR, then DefaultAddress
-	Token      string       // sent with every request; defaults to the contents of $CONSUL_HTTP_TOKEN_FILE, then $CONSUL_HTTP_TOKEN
+	Address string // "host:port", a URL, or "unix:///path"; defaults to $CONSUL_HTTP_ADDR, then DefaultAddress
+	// sent with every request; defaults to the contents of $CONSUL_HTTP_TOKEN_FILE, then $CONSUL_HTTP_TOKEN
+	Token      string
 	Datacenter string       // the target of every request; defaults to the agent's datacenter
 	Stale      bool         // any server may answer a read, unless the read asks for Consistent
 	TLS        *tls.Config  // for an https address; nil means the default
@@ -92,7 +93,11 @@ func New(cfg Config) (*Client, error) {
 	c.http = withSafeRedirects(c.http)
 	c.Query, c.ACL, c.History = Query{c}, newACL(c), History{c}
 	c.KV, c.Catalog, c.Health, c.Agent, c.Status = KV{c}, Catalog{c}, Health{c}, Agent{c}, Status{c}
-	c.Event, c.Session, c.Operator, c.Snapshot, c.Coordinate = Event{c}, Session{c}, Operator{c}, Snapshot{c}, Coordinate{c}
+	c.Event = Event{c}
+	c.Session = Session{c}
+	c.Operator = Operator{c}
+	c.Snapshot = Snapshot{c}
+	c.Coordinate = Coordinate{c}
 	return c, nil
 }
 
@@ -152,7 +157,9 @@ func parseAddress(addr string) (base *url.URL, socket string, err error) {
 	if on, _ := strconv.ParseBool(os.Getenv("CONSUL_HTTP_SSL")); on {
 		u.Scheme = "https" // overrides an explicit http://, as in Consul
 	}
-	return &url.URL{Scheme: u.Scheme, Host: u.Host, Path: strings.TrimSuffix(strings.TrimRight(u.Path, "/"), "/v1")}, "", nil
+	return &url.URL{
+		Scheme: u.Scheme, Host: u.Host, Path: strings.TrimSuffix(strings.TrimRight(u.Path, "/"), "/v1"),
+	}, "", nil
 }
 
 // authHeaders returns the headers that authenticate the client: the token, and the user
@@ -250,7 +257,8 @@ func (c *Client) do(ctx context.Context, method, path string, query params, in a
 	case resp.StatusCode != http.StatusOK:
 		return nil, resp.Header, newError(method, path, resp, b)
 	case method != "GET" && len(b) > 0 && !json.Valid(b): // GET responses are validated when decoded
-		return nil, resp.Header, fmt.Errorf("%s %s: the request was not applied because the responder is not an agent: got %.200q", method, path, b)
+		return nil, resp.Header, fmt.Errorf(
+			"%s %s: the request was not applied because the responder is not an agent: got %.200q", method, path, b)
 	}
 	return b, resp.Header, nil
 }

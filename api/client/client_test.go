@@ -186,8 +186,12 @@ func TestAgentMethodsPassArgumentsThrough(t *testing.T) {
 		c.Agent.Join(ctx, "10.0.0.2:8301", true),
 		c.Agent.ForceLeave(ctx, "web1", true),
 		c.Agent.Reload(ctx),
-		c.Agent.RegisterService(ctx, api.ServiceDefinition{Name: "web", Checks: []api.CheckDefinition{{Schedule: api.Schedule{TTL: minute}}}}),
-		c.Agent.RegisterCheck(ctx, api.CheckDefinition{Name: "mem", Probe: api.Probe{HTTP: "http://x"}, Schedule: api.Schedule{Interval: minute}}),
+		c.Agent.RegisterService(ctx, api.ServiceDefinition{
+			Name: "web", Checks: []api.CheckDefinition{{Schedule: api.Schedule{TTL: minute}}},
+		}),
+		c.Agent.RegisterCheck(ctx, api.CheckDefinition{
+			Name: "mem", Probe: api.Probe{HTTP: "http://x"}, Schedule: api.Schedule{Interval: minute},
+		}),
 		c.Agent.UpdateTTL(ctx, "service:web", "passing", "well"),
 		c.Agent.Maintenance(ctx, "", true, "new disks"),
 		c.Agent.Maintenance(ctx, "web", false, "done"),

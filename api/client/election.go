@@ -18,7 +18,9 @@ import (
 //
 //	e, _, err := c.KV.Get(ctx, key, client.QueryOptions{})
 //	if e != nil && e.Session != "" { /* e.Value identifies the leader */ }
-func (c *Client) Campaign(ctx context.Context, key string, o LockOptions, lead func(ctx context.Context, fence uint64) error) error {
+func (c *Client) Campaign(
+	ctx context.Context, key string, o LockOptions, lead func(ctx context.Context, fence uint64) error,
+) error {
 	for {
 		l, err := c.Lock(ctx, key, o)
 		if err != nil {

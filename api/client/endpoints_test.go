@@ -16,12 +16,17 @@ func TestSessionsHoldKeys(t *testing.T) {
 	if err := c.Catalog.Register(ctx, api.CatalogRegistration{Node: "n1", Address: "10.0.0.1"}); err != nil {
 		t.Fatal(err)
 	}
-	id, err := c.Session.Create(ctx, client.NewSession{Name: "mine", TTL: 20 * time.Second, LockDelay: client.NoLockDelay, NodeChecks: []string{}})
+	id, err := c.Session.Create(ctx, client.NewSession{
+		Name: "mine", TTL: 20 * time.Second, LockDelay: client.NoLockDelay, NodeChecks: []string{},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	s, _, err := c.Session.Info(ctx, id, o)
-	assertEqual(t, "info", s, &client.SessionEntry{ID: id, Name: "mine", Node: "n1", Behavior: "release", TTL: "20s", CreateIndex: s.CreateIndex, ModifyIndex: s.ModifyIndex, NodeChecks: s.NodeChecks}, err)
+	assertEqual(t, "info", s, &client.SessionEntry{
+		ID: id, Name: "mine", Node: "n1", Behavior: "release", TTL: "20s", CreateIndex: s.CreateIndex,
+		ModifyIndex: s.ModifyIndex, NodeChecks: s.NodeChecks,
+	}, err)
 	nodeSessions, _, err := c.Session.Node(ctx, "n1", o)
 	assertEqual(t, "sessions of the node", len(nodeSessions), 1, err)
 	ok, err := c.KV.Acquire(ctx, kv.Entry{Key: "k", Value: []byte("x"), Session: id})
@@ -73,7 +78,9 @@ func TestTransactionIsAllOrNothing(t *testing.T) {
 func TestPreparedQueryLifecycle(t *testing.T) {
 	c, _, _ := newTestClient(t)
 	ctx, o := t.Context(), client.QueryOptions{}
-	err := c.Catalog.Register(ctx, api.CatalogRegistration{Node: "n1", Address: "10.0.0.1", Service: &api.CatalogServiceBody{Service: "web", Tags: []string{"v1"}}})
+	err := c.Catalog.Register(ctx, api.CatalogRegistration{
+		Node: "n1", Address: "10.0.0.1", Service: &api.CatalogServiceBody{Service: "web", Tags: []string{"v1"}},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,6 +23,8 @@ func (ev Event) Fire(ctx context.Context, e apitypes.UserEvent) (id string, err 
 // List returns the most recent events that the agent has received, oldest first. If
 // name is not empty, only events with that name are returned. If o.Index is set, List
 // blocks until another event arrives.
-func (ev Event) List(ctx context.Context, name string, o QueryOptions) (list []apitypes.UserEvent, meta QueryMeta, err error) {
+func (ev Event) List(
+	ctx context.Context, name string, o QueryOptions,
+) (list []apitypes.UserEvent, meta QueryMeta, err error) {
 	return getWithMeta[[]apitypes.UserEvent](ctx, ev.c, "/v1/event/list", o.params().with("name", name))
 }

@@ -39,7 +39,10 @@ type session struct {
 }
 
 func newFakeAgent() *fakeAgent {
-	return &fakeAgent{index: 100, keys: map[string]kv.Entry{}, sessions: map[string]*session{}, delayUntil: map[string]time.Time{}, changed: make(chan struct{})}
+	return &fakeAgent{
+		index: 100, keys: map[string]kv.Entry{}, sessions: map[string]*session{},
+		delayUntil: map[string]time.Time{}, changed: make(chan struct{}),
+	}
 }
 
 // fault is a failure to inject into a request.

@@ -29,13 +29,17 @@ func (h Health) State(ctx context.Context, state string, o QueryOptions) ([]apit
 // Service returns the instances of a service that have the given tag, along with their
 // checks. An empty tag matches all instances. If passingOnly is true, instances with a
 // non-passing check are omitted.
-func (h Health) Service(ctx context.Context, name, tag string, passingOnly bool, o QueryOptions) (list []apitypes.ServiceEntry, meta QueryMeta, err error) {
+func (h Health) Service(
+	ctx context.Context, name, tag string, passingOnly bool, o QueryOptions,
+) (list []apitypes.ServiceEntry, meta QueryMeta, err error) {
 	return h.ServiceWithTags(ctx, name, []string{tag}, passingOnly, o)
 }
 
 // ServiceWithTags is like Service but returns the instances that have all the given
 // tags.
-func (h Health) ServiceWithTags(ctx context.Context, name string, tags []string, passingOnly bool, o QueryOptions) (list []apitypes.ServiceEntry, meta QueryMeta, err error) {
+func (h Health) ServiceWithTags(
+	ctx context.Context, name string, tags []string, passingOnly bool, o QueryOptions,
+) (list []apitypes.ServiceEntry, meta QueryMeta, err error) {
 	query := o.params().flag("passing", passingOnly)
 	query["tag"] = slices.DeleteFunc(slices.Clone(tags), func(tag string) bool { return tag == "" })
 	return getWithMeta[[]apitypes.ServiceEntry](ctx, h.c, "/v1/health/service/"+name, query)

@@ -48,24 +48,32 @@ type Page[T any] struct {
 }
 
 // ListPage is like List, but returns one page of the entries.
-func (k KV) ListPage(ctx context.Context, prefix string, p PageOptions, o QueryOptions) (Page[kv.Entry], QueryMeta, error) {
+func (k KV) ListPage(
+	ctx context.Context, prefix string, p PageOptions, o QueryOptions,
+) (Page[kv.Entry], QueryMeta, error) {
 	return readPage(ctx, k.c, prefix, o.params().flag("recurse", true), p, func(e kv.Entry) string { return e.Key })
 }
 
 // KeysPage is like Keys, but returns one page of the names.
-func (k KV) KeysPage(ctx context.Context, prefix, separator string, p PageOptions, o QueryOptions) (Page[string], QueryMeta, error) {
+func (k KV) KeysPage(
+	ctx context.Context, prefix, separator string, p PageOptions, o QueryOptions,
+) (Page[string], QueryMeta, error) {
 	v := o.params().flag("keys", true).with("separator", separator)
 	return readPage(ctx, k.c, prefix, v, p, func(name string) string { return name })
 }
 
 // readPage requests a page of the listing that v describes. A server that does not
 // support paging sends the whole listing, so readPage then selects the page itself.
-func readPage[T any](ctx context.Context, c *Client, prefix string, v params, p PageOptions, nameOf func(T) string) (Page[T], QueryMeta, error) {
+func readPage[T any](
+	ctx context.Context, c *Client, prefix string, v params, p PageOptions, nameOf func(T) string,
+) (Page[T], QueryMeta, error) {
 	if p.Limit < 0 {
-		return Page[T]{}, QueryMeta{}, fmt.Errorf("list keys under %q: the limit is %d, but must not be negative", prefix, p.Limit)
+		return Page[T]{}, QueryMeta{}, fmt.Errorf("list keys under %q: the limit is %d, but must not be negative",
+			prefix, p.Limit)
 	}
 	if p.After != "" && !strings.HasPrefix(p.After, prefix) {
-		return Page[T]{}, QueryMeta{}, fmt.Errorf("list keys under %q: cannot start after %q, which does not begin with the prefix", prefix, p.After)
+		return Page[T]{}, QueryMeta{}, fmt.Errorf(
+			"list keys under %q: cannot start after %q, which does not begin with the prefix", prefix, p.After)
 	}
 	var page Page[T]
 	h, err := c.send(ctx, "GET", "/v1/kv/"+prefix, v.with("limit", p.Limit).with("after", p.After), nil, &page.Items)

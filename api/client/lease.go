@@ -84,7 +84,8 @@ func (s Session) Keep(ctx context.Context, spec NewSession) (*Lease, error) {
 		l.window = min(l.window, l.lockDelay)
 	}
 	if l.window < minWindow {
-		return nil, fmt.Errorf("keep a session: a TTL of %v and a LockDelay of %v leave no time to renew it: use at least %v, or NoLockDelay", spec.TTL, spec.LockDelay, minWindow)
+		return nil, fmt.Errorf("keep a session: a TTL of %v and a LockDelay of %v leave no time to renew it: use at least %v, or NoLockDelay",
+			spec.TTL, spec.LockDelay, minWindow)
 	}
 	l.lastRenewalSent.Store(new(time.Now()))
 	id, err := s.Create(ctx, spec)
@@ -153,7 +154,9 @@ func (l *Lease) timeoutError() *LostError {
 // The session was invalidated after the last successful renewal, so its lock-delay
 // started no earlier than that.
 func (l *Lease) invalidatedError() *LostError {
-	lost := &LostError{What: "session " + l.ID, Reason: "the session has ended: it was destroyed, or one of its checks has failed"}
+	lost := &LostError{
+		What: "session " + l.ID, Reason: "the session has ended: it was destroyed, or one of its checks has failed",
+	}
 	if l.lockDelay > 0 {
 		lost.Until = l.lastRenewalSent.Load().Add(l.lockDelay)
 	}

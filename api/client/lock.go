@@ -151,7 +151,9 @@ func (c *Client) removeLock(ctx context.Context, key string) error {
 
 // acquireWithSession calls try repeatedly, each time with a new session, until try
 // acquires the lock.
-func (c *Client) acquireWithSession(ctx context.Context, key string, s NewSession, o LockOptions, try func(*Lock, context.Context) error) (*Lock, error) {
+func (c *Client) acquireWithSession(
+	ctx context.Context, key string, s NewSession, o LockOptions, try func(*Lock, context.Context) error,
+) (*Lock, error) {
 	var retry backoff
 	for first := !o.retryUnreachable; ; first = false {
 		createCtx, cancel := context.WithTimeout(ctx, sessionCreateTimeout)

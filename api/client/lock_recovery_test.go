@@ -115,7 +115,8 @@ func TestLockDelayIsSameAtClientAndServer(t *testing.T) {
 			t.Errorf("gave up after %v with Until at %v, want at most 40s and 1m", time.Since(partitionedAt), e.Until.Sub(partitionedAt))
 		}
 		link.setFaults(nil)
-		if _, err := c.Lock(t.Context(), "other", client.LockOptions{LockDelay: 500}); err == nil || !strings.Contains(err.Error(), "500ns") {
+		if _, err := c.Lock(t.Context(), "other", client.LockOptions{LockDelay: 500}); err == nil ||
+			!strings.Contains(err.Error(), "500ns") {
 			t.Errorf("Lock with a 500ns lock-delay: error = %v, want it rejected", err)
 		}
 	})
@@ -143,7 +144,8 @@ func TestUnlockSurvivesLeaderElection(t *testing.T) {
 					})
 					err = errors.Join(l.Unlock(t.Context()), l.Remove(t.Context()))
 					if err != nil || len(f.keys)+len(f.sessions) > 0 {
-						t.Errorf("fault %d in request %d, n=%d: error = %v, keys = %v, sessions = %v, want none", failure, failAt, n, err, f.keys, f.sessions)
+						t.Errorf("fault %d in request %d, n=%d: error = %v, keys = %v, sessions = %v, want none",
+							failure, failAt, n, err, f.keys, f.sessions)
 					}
 					reached = requests.Load() >= failAt
 				})

@@ -180,7 +180,8 @@ func TestSessionInvalidationCancelsLockImmediately(t *testing.T) {
 		until := mustBeLost(t, l).Until
 		other := mustLock(t, b, "k", client.LockOptions{})
 		if d := time.Since(invalidatedAt); d < 15*time.Second || d > 17*time.Second || time.Now().Before(until) {
-			t.Errorf("second client acquired the lock after %v (%v after Until), want 15s to 17s and not before Until", d, time.Since(until))
+			t.Errorf("second client acquired the lock after %v (%v after Until), want 15s to 17s and not before Until",
+				d, time.Since(until))
 		}
 		if err := l.Unlock(t.Context()); err == nil {
 			t.Error("Unlock of a lost lock succeeded, want error")
@@ -372,7 +373,8 @@ func TestSemaphoreHasNHolders(t *testing.T) {
 				t.Errorf("Remove failed or deleted a semaphore that is still held: err = %v", err)
 			}
 			var e *client.Error
-			if _, err := c.Semaphore(t.Context(), "sem", 3, client.LockOptions{}); !errors.As(err, &e) || e.Status != http.StatusConflict || !strings.Contains(e.Message, "sem/.lock") {
+			if _, err := c.Semaphore(t.Context(), "sem", 3, client.LockOptions{}); !errors.As(err, &e) || e.Status != http.StatusConflict ||
+				!strings.Contains(e.Message, "sem/.lock") {
 				t.Errorf("Semaphore with a different limit: error = %v, want status 409", err)
 			}
 			if err := l.Unlock(t.Context()); err != nil {
@@ -409,7 +411,8 @@ func TestCampaignRestartsAfterLostLock(t *testing.T) {
 			return nil
 		})
 		if !errors.Is(err, context.Canceled) || f.holder("leader") != "" || len(f.sessions) != 0 {
-			t.Errorf("Campaign() = %v with keys %v and sessions %v, want context.Canceled, no holder and no sessions", err, f.keys, f.sessions)
+			t.Errorf("Campaign() = %v with keys %v and sessions %v, want context.Canceled, no holder and no sessions",
+				err, f.keys, f.sessions)
 		}
 	})
 }

@@ -12,7 +12,9 @@ func TestAddressPathIsUsedAsPrefix(t *testing.T) {
 	paths := make(chan string, 1)
 	s := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { paths <- r.URL.Path }))
 	defer s.Close()
-	for suffix, want := range map[string]string{"": "", "/": "", "/v1/": "", "/team/consul": "/team/consul", "/team/consul/": "/team/consul"} {
+	for suffix, want := range map[string]string{
+		"": "", "/": "", "/v1/": "", "/team/consul": "/team/consul", "/team/consul/": "/team/consul",
+	} {
 		c, err := client.New(client.Config{Address: s.URL + suffix})
 		if err != nil {
 			t.Fatal(err)

@@ -41,7 +41,9 @@ func (q Query) List(ctx context.Context, o QueryOptions) ([]catalog.Query, Query
 
 // Execute runs the query with the given ID or name and returns the result. If the query
 // does not exist, the error satisfies IsNotFound.
-func (q Query) Execute(ctx context.Context, idOrName string, o QueryOptions) (result apitypes.QueryExecution, meta QueryMeta, err error) {
+func (q Query) Execute(
+	ctx context.Context, idOrName string, o QueryOptions,
+) (result apitypes.QueryExecution, meta QueryMeta, err error) {
 	return getWithMeta[apitypes.QueryExecution](ctx, q.c, "/v1/query/"+idOrName+"/execute", o.params())
 }
 

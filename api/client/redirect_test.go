@@ -62,7 +62,8 @@ func TestRestoreRejectsResponseFromNonAgent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Snapshot.Restore(t.Context(), strings.NewReader("x")); err == nil || !strings.Contains(err.Error(), "nothing was restored") {
+	if err := c.Snapshot.Restore(t.Context(), strings.NewReader("x")); err == nil ||
+		!strings.Contains(err.Error(), "nothing was restored") {
 		t.Errorf("Restore() = %v, want an error saying that nothing was restored", err)
 	}
 }

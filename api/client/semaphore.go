@@ -96,7 +96,8 @@ func (s *semaphore) decodeState(lock *kv.Entry, alive map[string]bool) (state se
 		others--
 	}
 	switch {
-	case lock.Flags != semaphoreFlags && (lock.Flags != 0 || lock.Session != ""): // a plain write has no flags or session, and counts as an overwrite
+	case lock.Flags != semaphoreFlags && (lock.Flags != 0 || lock.Session != ""):
+		// a plain write has no flags or session, and counts as an overwrite
 		return state, conflictError(lock.Key, "is used for something other than a semaphore")
 	case corrupt && others > 0:
 		return state, conflictError(lock.Key, "was overwritten, so the slot holders are unknown")
@@ -105,7 +106,8 @@ func (s *semaphore) decodeState(lock *kv.Entry, alive map[string]bool) (state se
 	}
 	maps.DeleteFunc(state.Holders, func(id string, _ bool) bool { return !alive[id] })
 	if len(state.Holders) > 0 && state.Limit != s.limit {
-		return state, conflictError(lock.Key, fmt.Sprintf("belongs to a semaphore with %d slots, not %d", state.Limit, s.limit))
+		return state, conflictError(lock.Key, fmt.Sprintf("belongs to a semaphore with %d slots, not %d",
+			state.Limit, s.limit))
 	}
 	state.Limit, state.modifyIndex, state.alive = s.limit, lock.ModifyIndex, alive
 	return state, nil
@@ -117,7 +119,9 @@ func (s *semaphore) compareAndSwap(ctx context.Context, state semaphoreState) er
 	if err != nil {
 		return err
 	}
-	_, err = s.c.KV.CAS(ctx, kv.Entry{Key: s.lockKey(), Value: value, Flags: semaphoreFlags, ModifyIndex: state.modifyIndex})
+	_, err = s.c.KV.CAS(ctx, kv.Entry{
+		Key: s.lockKey(), Value: value, Flags: semaphoreFlags, ModifyIndex: state.modifyIndex,
+	})
 	return err
 }
 
@@ -132,7 +136,9 @@ func (s *semaphore) acquire(ctx context.Context, lockOpts LockOptions) (index ui
 		switch {
 		case err != nil:
 		case !state.alive[s.session]:
-			_, err = s.c.KV.Acquire(ctx, kv.Entry{Key: s.prefix + s.session, Value: lockOpts.Value, Flags: semaphoreFlags, Session: s.session})
+			_, err = s.c.KV.Acquire(ctx, kv.Entry{
+				Key: s.prefix + s.session, Value: lockOpts.Value, Flags: semaphoreFlags, Session: s.session,
+			})
 		case state.Holders[s.session]: // held, even if the check-and-set response was lost
 			s.fence = state.modifyIndex
 			return meta.Index, nil

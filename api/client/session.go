@@ -67,7 +67,8 @@ func (s Session) Create(ctx context.Context, spec NewSession) (id string, err er
 	}
 	switch {
 	case spec.LockDelay > 0:
-		body["LockDelay"] = apitypes.Duration(max(spec.LockDelay, time.Millisecond)) // values below 1000 ns are interpreted as seconds
+		// values below 1000 ns are interpreted as seconds
+		body["LockDelay"] = apitypes.Duration(max(spec.LockDelay, time.Millisecond))
 	case spec.LockDelay < 0:
 		body["LockDelay"] = "0s"
 	}

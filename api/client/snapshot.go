@@ -47,7 +47,8 @@ func (s Snapshot) RestoreWithReport(ctx context.Context, r io.Reader) (notes []s
 	defer resp.Body.Close()
 	// An agent responds to a successful restore with an empty body.
 	if b, err := io.ReadAll(io.LimitReader(resp.Body, 200)); err != nil || len(b) > 0 {
-		return nil, fmt.Errorf("PUT %s: nothing was restored because the responder is not an agent: got %q", snapshotPath, b)
+		return nil, fmt.Errorf("PUT %s: nothing was restored because the responder is not an agent: got %q",
+			snapshotPath, b)
 	}
 	notes = parseWarnings(resp.Header)
 	if resp.Header.Get(header.RestoreNotes) == "" {

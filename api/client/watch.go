@@ -43,7 +43,9 @@ const minPollInterval = time.Second
 // the latest one. It yields one error per failed attempt. A read that does not block is
 // repeated once per second. If the index decreases, as it does when a Consul server is
 // restored from a backup, Watch starts over.
-func Watch[T any](ctx context.Context, o QueryOptions, read func(context.Context, QueryOptions) (T, QueryMeta, error)) iter.Seq2[T, error] {
+func Watch[T any](
+	ctx context.Context, o QueryOptions, read func(context.Context, QueryOptions) (T, QueryMeta, error),
+) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var retry backoff
 		var last T // the last value that was yielded

@@ -79,7 +79,8 @@ func TestAgentServicesAndChecks(t *testing.T) {
 			Checks: api.AgentServiceChecks{{CheckID: "tcp-" + a.name, TCP: a.ip + ":8500", Interval: "10s", Timeout: "1s"},
 				{CheckID: "h2-" + a.name, H2PING: a.ip + ":8500", Interval: "10s", Status: "passing", FailuresBeforeCritical: 1 << 20}},
 		}))
-		expect(t, "ServiceRegisterOpts", true, ag.ServiceRegisterOpts(&api.AgentServiceRegistration{Name: "plain"}, api.ServiceRegisterOpts{ReplaceExistingChecks: true}.WithContext(context.Background())))
+		expect(t, "ServiceRegisterOpts", true, ag.ServiceRegisterOpts(&api.AgentServiceRegistration{Name: "plain"},
+			api.ServiceRegisterOpts{ReplaceExistingChecks: true}.WithContext(context.Background())))
 		services, err := ag.Services()
 		expect(t, "Services", services[id] != nil && services[id].Port == 80 && services[id].Weights.Passing == 2, err)
 		services, err = ag.ServicesWithFilter(`"v1" in Tags`)
@@ -90,19 +91,23 @@ func TestAgentServicesAndChecks(t *testing.T) {
 			again, _, err := ag.Service(id, &api.QueryOptions{WaitHash: s.ContentHash, WaitTime: 100 * time.Millisecond})
 			expect(t, "blocking Service", again != nil && again.ContentHash == s.ContentHash, err)
 		}
-		expect(t, "CheckRegister", true, ag.CheckRegister(&api.AgentCheckRegistration{ID: "mem", Name: "memory", Notes: "n", AgentServiceCheck: api.AgentServiceCheck{TTL: "60s"}}))
+		expect(t, "CheckRegister", true, ag.CheckRegister(&api.AgentCheckRegistration{
+			ID: "mem", Name: "memory", Notes: "n", AgentServiceCheck: api.AgentServiceCheck{TTL: "60s"},
+		}))
 		expect(t, "PassTTL", true, ag.PassTTL("service:"+id+":1", "fine"))
 		expect(t, "WarnTTL", true, ag.WarnTTL("mem", "so so"))
 		expect(t, "FailTTL", true, ag.FailTTL("mem", "bad"))
 		expect(t, "UpdateTTL", true, ag.UpdateTTL("mem", "out", "warning"))
 		checks, err := ag.Checks()
-		expect(t, "Checks", checks["mem"] != nil && checks["mem"].Status == "warning" && checks["mem"].Output == "out" && checks["mem"].Notes == "n", err)
+		expect(t, "Checks", checks["mem"] != nil && checks["mem"].Status == "warning" &&
+			checks["mem"].Output == "out" && checks["mem"].Notes == "n", err)
 		checks, err = ag.ChecksWithFilter(`Status == "warning"`)
 		expect(t, "ChecksWithFilter", len(checks) == 1, err)
 
 		expect(t, "EnableServiceMaintenance", true, ag.EnableServiceMaintenance(id, "why"))
 		status, info, err := ag.AgentHealthServiceByID(id)
-		expect(t, "AgentHealthServiceByID", status == api.HealthCritical && info != nil && info.AggregatedStatus == api.HealthMaint && info.Service.ID == id, err)
+		expect(t, "AgentHealthServiceByID", status == api.HealthCritical && info != nil &&
+			info.AggregatedStatus == api.HealthMaint && info.Service.ID == id, err)
 		expect(t, "DisableServiceMaintenance", true, ag.DisableServiceMaintenance(id))
 		status, infos, err := ag.AgentHealthServiceByName(service)
 		expect(t, "AgentHealthServiceByName "+status, len(infos) == 1, err)
@@ -130,7 +135,8 @@ func TestEvents(t *testing.T) {
 		expect(t, "Fire", id != "", err)
 		eventually(t, "List", func() error {
 			list, meta, err := c.Event().List("conf-"+a.name, nil)
-			if err == nil && (len(list) != 1 || list[0].ID != id || string(list[0].Payload) != "x" || meta.LastIndex != c.Event().IDToIndex(id)) {
+			if err == nil && (len(list) != 1 || list[0].ID != id || string(list[0].Payload) != "x" ||
+				meta.LastIndex != c.Event().IDToIndex(id)) {
 				err = fmt.Errorf("%d events, index %d, want %d", len(list), meta.LastIndex, c.Event().IDToIndex(id))
 			}
 			return err
@@ -150,7 +156,8 @@ func TestOperatorSnapshotAndStatus(t *testing.T) {
 		_, _, err = c.ACL().TokenReadSelf(nil)
 		expect(t, "TokenReadSelf with ACLs disabled", err != nil && strings.Contains(err.Error(), "401 (ACL support disabled)"), nil)
 		raft, err := op.RaftGetConfiguration(nil)
-		expect(t, "RaftGetConfiguration", raft != nil && len(raft.Servers) == 3 && slices.ContainsFunc(raft.Servers, func(s *api.RaftServer) bool { return s.Leader && s.Voter && s.Node != "" }), err)
+		expect(t, "RaftGetConfiguration", raft != nil && len(raft.Servers) == 3 &&
+			slices.ContainsFunc(raft.Servers, func(s *api.RaftServer) bool { return s.Leader && s.Voter && s.Node != "" }), err)
 		expect(t, "RaftRemovePeerByAddress of an unknown server", op.RaftRemovePeerByAddress("10.9.9.9:8300", nil) != nil, nil)
 		expect(t, "RaftRemovePeerByID of an unknown server", op.RaftRemovePeerByID("nobody", nil) != nil, nil)
 		autopilot, err := op.AutopilotGetConfiguration(nil)
@@ -170,7 +177,8 @@ func TestOperatorSnapshotAndStatus(t *testing.T) {
 		state, err := op.AutopilotState(nil)
 		expect(t, "AutopilotState", state != nil && len(state.Servers) == 3 && state.Leader != "" && len(state.Voters) == 3, err)
 		_, err = op.KeyringList(nil)
-		expect(t, "KeyringList without encryption: "+fmt.Sprint(err), err == nil || errContains(err, "encrypt") || errContains(err, "eyring"), nil)
+		expect(t, "KeyringList without encryption: "+fmt.Sprint(err), err == nil ||
+			errContains(err, "encrypt") || errContains(err, "eyring"), nil)
 		usage, _, err := op.Usage(nil)
 		expect(t, "Usage", usage != nil, err)
 

@@ -16,9 +16,12 @@ func TestCatalogAndHealth(t *testing.T) {
 	t.Parallel()
 	startCluster(t).forEach(t, func(t *testing.T, a *agent, c *api.Client) {
 		cat, h, node, service := c.Catalog(), c.Health(), "ext-"+a.name, "db"+a.name
-		_, err := cat.Register(&api.CatalogRegistration{Node: node, Address: "10.1.1.1", NodeMeta: map[string]string{"rack": a.name, "external-node": "true"},
+		_, err := cat.Register(&api.CatalogRegistration{Node: node, Address: "10.1.1.1",
+			NodeMeta:        map[string]string{"rack": a.name, "external-node": "true"},
 			TaggedAddresses: map[string]string{"wan": "1.1.1.1"},
-			Service:         &api.AgentService{ID: "db1", Service: service, Port: 5432, Tags: []string{"primary", "v2"}, Meta: map[string]string{"k": "v"}},
+			Service: &api.AgentService{
+				ID: "db1", Service: service, Port: 5432, Tags: []string{"primary", "v2"}, Meta: map[string]string{"k": "v"},
+			},
 			Check: &api.AgentCheck{Node: node, CheckID: "service:db1", Name: "db up", Status: "passing", ServiceID: "db1",
 				Definition: api.HealthCheckDefinition{HTTP: "http://10.1.1.1/", IntervalDuration: 5 * time.Second}},
 			Checks: api.HealthChecks{{Node: node, CheckID: "disk", Name: "disk", Status: "warning"}}}, nil)
@@ -48,7 +51,8 @@ func TestCatalogAndHealth(t *testing.T) {
 		expect(t, "health Node", len(checks) == 2 && checks.AggregatedStatus() == "warning", err)
 		checks, _, err = h.Checks(service, nil)
 		expect(t, "Checks", len(checks) == 1 && checks[0].Name == "db up", err)
-		expect(t, "the check's Definition", len(checks) == 1 && checks[0].Definition.HTTP == "http://10.1.1.1/" && checks[0].Definition.IntervalDuration == 5*time.Second, nil)
+		expect(t, "the check's Definition", len(checks) == 1 && checks[0].Definition.HTTP == "http://10.1.1.1/" &&
+			checks[0].Definition.IntervalDuration == 5*time.Second, nil)
 		checks, _, err = h.State("warning", &api.QueryOptions{NodeMeta: map[string]string{"rack": a.name}})
 		expect(t, "State", len(checks) == 1, err)
 		entries, _, err := h.Service(service, "primary", true, nil)
@@ -58,7 +62,8 @@ func TestCatalogAndHealth(t *testing.T) {
 		entries, meta, err = h.Service(service, "", false, &api.QueryOptions{UseCache: true, MaxAge: time.Minute, StaleIfError: time.Hour})
 		expect(t, "health Service, cached again", len(entries) == 1, err)
 		expect(t, "X-Cache", meta != nil && meta.CacheHit, nil)
-		entries, _, err = h.ServiceMultipleTags(service, []string{"v2", "primary"}, false, &api.QueryOptions{Filter: `Service.Meta.k == "v"`})
+		entries, _, err = h.ServiceMultipleTags(service, []string{"v2", "primary"},
+			false, &api.QueryOptions{Filter: `Service.Meta.k == "v"`})
 		expect(t, "health ServiceMultipleTags", len(entries) == 1, err)
 		_, _, err = h.Service(service, "", false, &api.QueryOptions{Filter: `Service.Meta.k = "v"`})
 		expect(t, "a bad filter", err != nil, nil)
@@ -89,9 +94,13 @@ func testPreparedQueries(t *testing.T, a *agent, c *api.Client, service string) 
 	expect(t, "query List", len(all) >= 1, err)
 	for _, idOrName := range []string{id, name} {
 		res, _, err := q.Execute(idOrName, nil)
-		expect(t, "query Execute "+idOrName, res != nil && len(res.Nodes) == 1 && res.Service == service && res.Datacenter == "dc1" && res.DNS.TTL == "20s", err)
+		expect(t, "query Execute "+idOrName, res != nil && len(res.Nodes) == 1 && res.Service == service &&
+			res.Datacenter == "dc1" && res.DNS.TTL == "20s", err)
 	}
-	templateID, _, err := q.Create(&api.PreparedQueryDefinition{Name: "tmpl-" + a.name, Template: api.QueryTemplate{Type: "name_prefix_match", Regexp: `^tmpl-` + a.name + `-(.*)$`}, Service: api.ServiceQuery{Service: "${match(1)}"}}, nil)
+	templateID, _, err := q.Create(&api.PreparedQueryDefinition{
+		Name: "tmpl-" + a.name, Template: api.QueryTemplate{Type: "name_prefix_match", Regexp: `^tmpl-` + a.name + `-(.*)$`},
+		Service: api.ServiceQuery{Service: "${match(1)}"},
+	}, nil)
 	if expect(t, "template Create", templateID != "", err) {
 		res, _, err := q.Execute("tmpl-"+a.name+"-"+service, nil)
 		expect(t, "template Execute", res != nil && res.Service == service && len(res.Nodes) == 1, err)

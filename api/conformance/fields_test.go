@@ -60,12 +60,15 @@ func TestAllLibraryFieldsAreAccepted(t *testing.T) {
 		{"PUT", "/v1/catalog/deregister", allFields(api.CatalogDeregistration{}, object{"Node": "fields"})},
 		{"PUT", "/v1/session/create", allFields(api.SessionEntry{}, object{"Behavior": "release", "TTL": "10s"})},
 		{"POST", "/v1/query", allFields(api.PreparedQueryDefinition{}, object{
-			"Service": allFields(api.ServiceQuery{}, object{"Service": "fields", "Failover": allFields(api.QueryFailoverOptions{}, nil)})})},
+			"Service": allFields(api.ServiceQuery{}, object{
+				"Service": "fields", "Failover": allFields(api.QueryFailoverOptions{}, nil),
+			})})},
 		{"PUT", "/v1/agent/service/register", allFields(api.AgentServiceRegistration{}, object{"Name": "fields",
 			"Check": allFields(api.AgentServiceCheck{}, ttl)})},
 		// Re-register a service in the form in which it was read.
 		{"PUT", "/v1/agent/service/register", allFields(api.AgentService{}, object{"ID": "fields", "Name": "fields", "Weights": nil})},
-		{"PUT", "/v1/agent/check/register", allFields(api.AgentCheckRegistration{}, object{"ID": "node", "CheckID": nil, "Name": "fields", "TTL": "10m"})},
+		{"PUT", "/v1/agent/check/register",
+			allFields(api.AgentCheckRegistration{}, object{"ID": "node", "CheckID": nil, "Name": "fields", "TTL": "10m"})},
 		{"PUT", "/v1/agent/check/deregister/node", nil},
 		{"PUT", "/v1/agent/service/deregister/fields", nil},
 	} {

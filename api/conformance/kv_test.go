@@ -54,12 +54,15 @@ func TestSessionsHoldKeys(t *testing.T) {
 	t.Parallel()
 	startCluster(t).forEach(t, func(t *testing.T, a *agent, c *api.Client) {
 		s, kv, key := c.Session(), c.KV(), "held/"+a.name
-		id, _, err := s.Create(&api.SessionEntry{Name: "mine", TTL: "10s", LockDelay: time.Millisecond, Behavior: api.SessionBehaviorDelete}, nil)
+		id, _, err := s.Create(&api.SessionEntry{
+			Name: "mine", TTL: "10s", LockDelay: time.Millisecond, Behavior: api.SessionBehaviorDelete,
+		}, nil)
 		if !expect(t, "Create", id != "", err) {
 			return
 		}
 		e, _, err := s.Info(id, nil)
-		expect(t, "Info", e != nil && e.Name == "mine" && e.TTL == "10s" && e.LockDelay == time.Millisecond && e.Node == a.name && slices.Equal(e.NodeChecks, []string{"serfHealth"}), err)
+		expect(t, "Info", e != nil && e.Name == "mine" && e.TTL == "10s" && e.LockDelay == time.Millisecond && e.Node == a.name &&
+			slices.Equal(e.NodeChecks, []string{"serfHealth"}), err)
 		e, _, err = s.Renew(id, nil)
 		expect(t, "Renew", e != nil && e.ID == id, err)
 		nodeSessions, _, err := s.Node(a.name, nil)
@@ -133,7 +136,9 @@ func TestLocks(t *testing.T) {
 		expect(t, "SemaphoreOpts", true, err)
 		_, err = secondSem.Acquire(nil)
 		expect(t, "Acquire of the second slot", true, err)
-		thirdSem, _ := c.SemaphoreOpts(&api.SemaphoreOptions{Prefix: "sem/" + a.name, Limit: 2, SemaphoreTryOnce: true, SemaphoreWaitTime: 100 * time.Millisecond})
+		thirdSem, _ := c.SemaphoreOpts(&api.SemaphoreOptions{
+			Prefix: "sem/" + a.name, Limit: 2, SemaphoreTryOnce: true, SemaphoreWaitTime: 100 * time.Millisecond,
+		})
 		ch, err = thirdSem.Acquire(nil)
 		expect(t, "Acquire of a third slot", ch == nil, err)
 		expect(t, "Release", true, sem.Release())
@@ -156,8 +161,13 @@ func TestTxn(t *testing.T) {
 			{KV: &api.KVTxnOp{Verb: api.KVCheckNotExists, Key: key + "/none"}},
 			{KV: &api.KVTxnOp{Verb: api.KVGetTree, Key: key}},
 			{Node: &api.NodeTxnOp{Verb: api.NodeSet, Node: api.Node{Node: node, Address: "10.9.9.9", Meta: map[string]string{"a": "b"}}}},
-			{Service: &api.ServiceTxnOp{Verb: api.ServiceSet, Node: node, Service: api.AgentService{ID: "w1", Service: "txnweb", Port: 80, Tags: []string{"x"}}}},
-			{Check: &api.CheckTxnOp{Verb: api.CheckSet, Check: api.HealthCheck{Node: node, CheckID: "c1", Name: "c", Status: "passing", ServiceID: "w1",
+			{
+				Service: &api.ServiceTxnOp{
+					Verb: api.ServiceSet, Node: node, Service: api.AgentService{ID: "w1", Service: "txnweb", Port: 80, Tags: []string{"x"}},
+				},
+			},
+			{Check: &api.CheckTxnOp{Verb: api.CheckSet, Check: api.HealthCheck{Node: node,
+				CheckID: "c1", Name: "c", Status: "passing", ServiceID: "w1",
 				Definition: api.HealthCheckDefinition{TCP: "10.9.9.9:80", IntervalDuration: time.Second}}}},
 			{Node: &api.NodeTxnOp{Verb: api.NodeGet, Node: api.Node{Node: node}}},
 			{Service: &api.ServiceTxnOp{Verb: api.ServiceGet, Node: node, Service: api.AgentService{ID: "w1"}}},
@@ -165,7 +175,8 @@ func TestTxn(t *testing.T) {
 		}, nil)
 		if expect(t, "Txn", ok, err) {
 			last := resp.Results[len(resp.Results)-3:]
-			expect(t, "Results", last[0].Node.Node == node && last[0].Node.Meta["a"] == "b" && last[1].Service.Port == 80 && last[2].Check.Status == "passing", nil)
+			expect(t, "Results", last[0].Node.Node == node && last[0].Node.Meta["a"] == "b" && last[1].Service.Port == 80 &&
+				last[2].Check.Status == "passing", nil)
 		} else if resp != nil {
 			for _, e := range resp.Errors {
 				t.Logf("operation %d: %s", e.OpIndex, e.What)
@@ -181,7 +192,9 @@ func TestTxn(t *testing.T) {
 		if !expect(t, "Txn rolled back", pair != nil && string(pair.Value) == "2", err) {
 			return
 		}
-		ok, kvResp, _, err := c.KV().Txn(api.KVTxnOps{{Verb: api.KVGet, Key: key}, {Verb: api.KVCheckIndex, Key: key, Index: pair.ModifyIndex}, {Verb: api.KVDelete, Key: key}}, nil)
+		ok, kvResp, _, err := c.KV().Txn(api.KVTxnOps{
+			{Verb: api.KVGet, Key: key}, {Verb: api.KVCheckIndex, Key: key, Index: pair.ModifyIndex}, {Verb: api.KVDelete, Key: key},
+		}, nil)
 		expect(t, "KV Txn", ok && len(kvResp.Results) > 0 && string(kvResp.Results[0].Value) == "2", err)
 		ok, _, _, err = c.Txn().Txn(api.TxnOps{
 			{Check: &api.CheckTxnOp{Verb: api.CheckDelete, Check: api.HealthCheck{Node: node, CheckID: "c1"}}},

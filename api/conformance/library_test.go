@@ -37,7 +37,8 @@ func TestLibrary(t *testing.T) {
 	run := func(name string, args ...string) (out string, code int) {
 		c := exec.Command(name, args...)
 		c.Dir = filepath.Join(dir, "api")
-		c.Env = append(os.Environ(), "GOFLAGS=-mod=mod "+os.Getenv("GOFLAGS"), "TMPDIR="+dir, "PATH="+dir+string(filepath.ListSeparator)+os.Getenv("PATH"))
+		c.Env = append(os.Environ(), "GOFLAGS=-mod=mod "+os.Getenv("GOFLAGS"), "TMPDIR="+dir,
+			"PATH="+dir+string(filepath.ListSeparator)+os.Getenv("PATH"))
 		// Go's HTTP/2 client sometimes loses the TLS alert that one test expects.
 		c.Env = append(c.Env, "GODEBUG=http2client=0")
 		p := process.Background(t, c)

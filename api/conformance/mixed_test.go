@@ -62,7 +62,8 @@ func TestLocksInteroperateWithConsulClient(t *testing.T) {
 			wg.Wait()
 			t.Logf("%d acquisitions, at most %d concurrent holders", section.acquisitions, section.maxHolders)
 			if want := 2 * len(agents) * acquisitionsPerClient; section.maxHolders > slots || section.acquisitions != want {
-				t.Errorf("got %d concurrent holders, want at most %d; got %d acquisitions, want %d", section.maxHolders, slots, section.acquisitions, want)
+				t.Errorf("got %d concurrent holders, want at most %d; got %d acquisitions, want %d",
+					section.maxHolders, slots, section.acquisitions, want)
 			}
 		})
 	}

@@ -47,14 +47,15 @@ type negation struct{ operand node }
 
 // match compares one field with a value.
 type match struct {
-	op          op
-	negated     bool
-	path        []segment
-	value       string // unused by opIsEmpty and opQuantify
-	valuePos    int
-	pattern     *regexp.Regexp // for opMatches: the compiled value, unless patternErr is set
-	patternErr  error
-	compileBody func(elem, key, value Field[*scope]) (test[*scope], error) // for opQuantify: compiles the per-element test
+	op         op
+	negated    bool
+	path       []segment
+	value      string // unused by opIsEmpty and opQuantify
+	valuePos   int
+	pattern    *regexp.Regexp // for opMatches: the compiled value, unless patternErr is set
+	patternErr error
+	// for opQuantify: compiles the per-element test
+	compileBody func(elem, key, value Field[*scope]) (test[*scope], error)
 }
 
 // segment is one component of a selector.

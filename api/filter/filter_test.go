@@ -51,7 +51,8 @@ var animalSchema = filter.Schema[animal]{
 var zoo = []animal{
 	{Name: "cat", Legs: 4, Tame: true, Foods: []string{"mouse", "milk"}, Meta: map[string]string{"sound": "meow", "a key": "1", "x.y": "2"},
 		Homes: map[string]home{"day": {"sofa"}}, Young: []young{{"tom", []string{"milk"}}, {"mia", nil}}, Size: size{25}},
-	{Name: "snake", Foods: []string{"mouse"}, Meta: map[string]string{"sound": "hiss"}, Homes: map[string]home{"day": {"stone"}, "night": {"hole"}}},
+	{Name: "snake", Foods: []string{"mouse"}, Meta: map[string]string{"sound": "hiss"},
+		Homes: map[string]home{"day": {"stone"}, "night": {"hole"}}},
 	{Name: "crow", Legs: 2, Young: []young{{"jo", []string{"worm"}}}, Size: size{40}},
 }
 
@@ -147,7 +148,8 @@ func TestParseEnforcesLimits(t *testing.T) {
 		{"quantifiers at the limit", nest(filter.MaxQuantifiers, "any a as a { ", "}"), true},
 		{"quantifiers over the limit", nest(filter.MaxQuantifiers+1, "any a as a { ", "}"), false},
 		{"sequential quantifiers", strings.Repeat("all a as b { b == 1 } and ", 9) + nest(1, "any a as a { ", "}"), true},
-		{"braces and parentheses together over the limit", strings.Repeat("(", filter.MaxDepth) + nest(1, "any a as a {", "}") + strings.Repeat(")", filter.MaxDepth), false},
+		{"braces and parentheses together over the limit",
+			strings.Repeat("(", filter.MaxDepth) + nest(1, "any a as a {", "}") + strings.Repeat(")", filter.MaxDepth), false},
 		{"length at the limit", "a == `" + strings.Repeat("x", filter.MaxLength-7) + "`", true},
 		{"length over the limit", "a == `" + strings.Repeat("x", filter.MaxLength-6) + "`", false},
 	} {

@@ -11,7 +11,9 @@ import (
 // Parse parses an expression. Any error is an *Error.
 func Parse(text string) (*Expression, error) {
 	if len(text) > MaxLength {
-		return nil, &Error{MaxLength + 1, fmt.Sprintf("filter is too long: the limit is %d bytes, got %d", MaxLength, len(text))}
+		return nil, &Error{
+			MaxLength + 1, fmt.Sprintf("filter is too long: the limit is %d bytes, got %d", MaxLength, len(text)),
+		}
 	}
 	p := &parser{text: text}
 	root := p.parseOr(0)

@@ -108,7 +108,9 @@ type binding struct {
 
 // bodyCompiler returns a function that compiles the expression in a quantifier's braces
 // into a test of one element.
-func bodyCompiler[T any](q *quantifier, fields Schema[T], outer *binding) func(elem, key, value Field[*scope]) (test[*scope], error) {
+func bodyCompiler[T any](
+	q *quantifier, fields Schema[T], outer *binding,
+) func(elem, key, value Field[*scope]) (test[*scope], error) {
 	return func(elem, key, value Field[*scope]) (test[*scope], error) {
 		bound := map[string]Field[*scope]{q.names[0]: elem}
 		if len(q.names) == 2 {
@@ -122,7 +124,9 @@ func bodyCompiler[T any](q *quantifier, fields Schema[T], outer *binding) func(e
 
 // quantify compiles a quantifier over the items of a T. If a quantifier over a map has
 // only one variable, it is bound to the key.
-func quantify[T, K, V any](m *match, items func(x T, yield func(K, V) bool), key Field[K], value Field[V], isMap bool) (test[T], error) {
+func quantify[T, K, V any](
+	m *match, items func(x T, yield func(K, V) bool), key Field[K], value Field[V], isMap bool,
+) (test[T], error) {
 	k := nested(func(s *scope) K { return *s.key.(*K) }, key)
 	v := nested(func(s *scope) V { return *s.value.(*V) }, value)
 	elem := v

@@ -49,10 +49,14 @@ func fieldOfType(t reflect.Type, get func(reflect.Value) reflect.Value) Field[re
 		return Texts(func(v reflect.Value) []string { list, _ := reflect.TypeAssert[[]string](get(v)); return list })
 	case reflect.Map:
 		if t == reflect.TypeFor[map[string]string]() {
-			return Map(func(v reflect.Value) map[string]string { return get(v).Interface().(map[string]string) }, Text(Itself))
+			return Map(func(v reflect.Value) map[string]string {
+				return get(v).Interface().(map[string]string)
+			}, Text(Itself))
 		}
 		identity := func(v reflect.Value) reflect.Value { return v }
-		return Map(func(v reflect.Value) map[string]reflect.Value { return mapValues(get(v)) }, fieldOfType(t.Elem(), identity))
+		return Map(func(v reflect.Value) map[string]reflect.Value {
+			return mapValues(get(v))
+		}, fieldOfType(t.Elem(), identity))
 	}
 	panic(fmt.Sprintf("filter: a field of type %v cannot be selected", t))
 }

@@ -78,9 +78,13 @@ func (s Schema[T]) compile(m *match, depth int) (test[T], error) {
 	}
 	names := strings.Join(slices.Sorted(maps.Keys(s)), ", ")
 	if depth == len(m.path) {
-		return nil, &Error{m.path[depth-1].pos, fmt.Sprintf("expected one of the fields of %s: %s", joinPath(m.path), names)}
+		return nil, &Error{
+			m.path[depth-1].pos, fmt.Sprintf("expected one of the fields of %s: %s", joinPath(m.path), names),
+		}
 	}
-	return nil, &Error{m.path[depth].pos, fmt.Sprintf("expected one of the fields %s, found %q", names, m.path[depth].name)}
+	return nil, &Error{
+		m.path[depth].pos, fmt.Sprintf("expected one of the fields %s, found %q", names, m.path[depth].name),
+	}
 }
 
 // Text returns a string field.
@@ -138,10 +142,14 @@ func quantifyList[T, S any](m *match, get func(T) []S, elem Field[S]) (test[T], 
 func leaf[T, V any](get func(T) V, compile func(*match) (func(V) bool, error)) Field[T] {
 	return func(m *match, depth int) (test[T], error) {
 		if depth < len(m.path) {
-			return nil, &Error{m.path[depth].pos, fmt.Sprintf("expected an operator: %s has no fields", joinPath(m.path[:depth]))}
+			return nil, &Error{
+				m.path[depth].pos, fmt.Sprintf("expected an operator: %s has no fields", joinPath(m.path[:depth])),
+			}
 		}
 		if m.op == opQuantify {
-			return nil, &Error{m.path[0].pos, fmt.Sprintf("expected a list or a map: %s has no elements", joinPath(m.path))}
+			return nil, &Error{
+				m.path[0].pos, fmt.Sprintf("expected a list or a map: %s has no elements", joinPath(m.path)),
+			}
 		}
 		pred, err := compile(m)
 		return func(_ *scope, v T) bool { return pred(get(v)) != m.negated }, err
@@ -172,7 +180,9 @@ func Each[T, S any](get func(T) []S, fields Schema[S]) Field[T] {
 		case m.op == opQuantify:
 			return quantifyList(m, get, fields.compile)
 		}
-		return func(_ *scope, v T) bool { return (len(get(v)) == 0) != m.negated }, m.requireOp("a list of structs", opIsEmpty)
+		return func(_ *scope, v T) bool {
+			return (len(get(v)) == 0) != m.negated
+		}, m.requireOp("a list of structs", opIsEmpty)
 	}
 }
 
@@ -185,7 +195,8 @@ func Map[T, V any](get func(T) map[string]V, value Field[V]) Field[T] {
 		}
 		key := m.path[depth].name
 		pred, err := value(m, depth+1)
-		ifMissing := (m.op == opIsEmpty) != m.negated // a missing key satisfies "is empty" and the negation of any other operator
+		// a missing key satisfies "is empty" and the negation of any other operator
+		ifMissing := (m.op == opIsEmpty) != m.negated
 		return func(in *scope, v T) bool {
 			if value, exists := get(v)[key]; exists {
 				return pred(in, value)
@@ -221,7 +232,10 @@ func compileWholeMap[T, V any](m *match, get func(T) map[string]V, value Field[V
 	case opIsEmpty:
 		return func(_ *scope, v T) bool { return (len(get(v)) == 0) != m.negated }, nil
 	}
-	return func(_ *scope, v T) bool { _, exists := get(v)[m.value]; return exists != m.negated }, m.requireOp("a map", opContains, opIsEmpty)
+	return func(_ *scope, v T) bool {
+		_, exists := get(v)[m.value]
+		return exists != m.negated
+	}, m.requireOp("a map", opContains, opIsEmpty)
 }
 
 // Itself is the identity function. Use Text(Itself) to describe the values of a Map of
@@ -260,5 +274,7 @@ func (m *match) requireOp(kind string, ops ...op) error {
 	for _, o := range ops {
 		words = append(words, operators[o])
 	}
-	return &Error{m.path[0].pos, fmt.Sprintf("expected %s: %s is %s", strings.Join(words, ", "), joinPath(m.path), kind)}
+	return &Error{
+		m.path[0].pos, fmt.Sprintf("expected %s: %s is %s", strings.Join(words, ", "), joinPath(m.path), kind),
+	}
 }

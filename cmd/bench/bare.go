@@ -72,7 +72,9 @@ func bareDNS(w dns.ResponseWriter, q *dns.Msg) {
 			continue
 		}
 		node := fmt.Sprintf("bench-%d.node.dc1.consul.", i)
-		r.Answer = append(r.Answer, &dns.SRV{Hdr: bareHeader(name, dns.TypeSRV), Priority: 1, Weight: 1, Port: 8080, Target: node})
+		r.Answer = append(r.Answer, &dns.SRV{
+			Hdr: bareHeader(name, dns.TypeSRV), Priority: 1, Weight: 1, Port: 8080, Target: node,
+		})
 		r.Extra = append(r.Extra, &dns.A{Hdr: bareHeader(node, dns.TypeA), A: ip})
 	}
 	if opt := q.IsEdns0(); opt != nil {

@@ -85,7 +85,8 @@ func (b *bench) measureOne(ctx context.Context, w workload) (rows []row, err err
 		r := summarize(w, t, samples[i])
 		for j, other := range b.targets {
 			if to := comparedAs(t, other); to != "" {
-				if q, ok := newRatio(to, mapSlice(samples[i], (*sample).speed), mapSlice(samples[j], (*sample).speed)); ok {
+				if q, ok := newRatio(to, mapSlice(samples[i], (*sample).speed),
+					mapSlice(samples[j], (*sample).speed)); ok {
 					r.Versus = append(r.Versus, q)
 				}
 			}
@@ -123,7 +124,11 @@ func writeComparison(out io.Writer, rows []row) {
 			}
 		}
 	}
-	table := [][]string{append([]string{"workload", "target", "per second", "p50", "CPU"}, mapSlice(columns, func(to string) string { return "× " + to })...)}
+	table := [][]string{
+		append([]string{"workload", "target", "per second", "p50", "CPU"}, mapSlice(columns, func(to string) string {
+			return "× " + to
+		})...),
+	}
 	for _, r := range rows {
 		line := []string{r.Workload, r.Target, formatRate(r.Rate), formatMicros(r.P50), formatMicros(r.CPU)}
 		for _, to := range columns {
@@ -167,7 +172,9 @@ type figureRow struct {
 
 // compareCustom runs a custom workload for each program in alternation, each time on a
 // new cluster, and compares the figures that it records.
-func (b *bench) compareCustom(ctx context.Context, programs []program, run func(context.Context, *bench) error) ([]figureRow, error) {
+func (b *bench) compareCustom(
+	ctx context.Context, programs []program, run func(context.Context, *bench) error,
+) ([]figureRow, error) {
 	if slices.ContainsFunc(programs, func(p program) bool { return p.kind == kindBare || p.kind == kindEtcd }) {
 		return nil, errors.New("bare and etcd run only the standard workloads")
 	}

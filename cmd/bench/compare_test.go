@@ -51,14 +51,15 @@ func TestComparisonAlternatesAndMatchesRoles(t *testing.T) {
 	add("old", "cached", 30)
 	add("bare", "bare", 200)
 	var order []string
-	rows, err := b.measureOne(t.Context(), workload{name: "dns", dns: true, run: func(_ context.Context, _ *bench, t target) (*sample, error) {
-		order = append(order, t.String())
-		s := &sample{elapsed: time.Second}
-		for range rates[t.String()] {
-			s.latencies.Add(0)
-		}
-		return s, nil
-	}})
+	rows, err := b.measureOne(t.Context(), workload{name: "dns", dns: true,
+		run: func(_ context.Context, _ *bench, t target) (*sample, error) {
+			order = append(order, t.String())
+			s := &sample{elapsed: time.Second}
+			for range rates[t.String()] {
+				s.latencies.Add(0)
+			}
+			return s, nil
+		}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -63,7 +63,9 @@ func totalFootprint(ts []target) (sum footprint, err error) {
 
 func printFootprint(out io.Writer, n int, before, after footprint) {
 	perWaiter := func(a, b float64) float64 { return (b - a) / float64(n) }
-	fmt.Fprintf(out, "resident: %.0f MiB, up from %.0f MiB: %.1f KiB per waiter\n", float64(after.rssBytes)/(1<<20), float64(before.rssBytes)/(1<<20),
+	fmt.Fprintf(out, "resident: %.0f MiB, up from %.0f MiB: %.1f KiB per waiter\n",
+		float64(after.rssBytes)/(1<<20), float64(before.rssBytes)/(1<<20),
 		perWaiter(float64(before.rssBytes), float64(after.rssBytes))/1024)
-	fmt.Fprintf(out, "goroutines: %.0f, up from %.0f: %.2f per waiter\n", after.goroutines, before.goroutines, perWaiter(before.goroutines, after.goroutines))
+	fmt.Fprintf(out, "goroutines: %.0f, up from %.0f: %.2f per waiter\n",
+		after.goroutines, before.goroutines, perWaiter(before.goroutines, after.goroutines))
 }

@@ -69,7 +69,8 @@ func txnRequests() [][]byte {
 	for i := range valuesPerKey * numKeys {
 		key := keyPrefix + strconv.Itoa(i%numKeys)
 		v := base64.StdEncoding.EncodeToString(nthValue(i / numKeys))
-		body := fmt.Appendf(nil, `[{"KV":{"Verb":"set","Key":%q,"Value":%q}},{"KV":{"Verb":"get","Key":%q}}]`, key, v, key)
+		body := fmt.Appendf(nil, `[{"KV":{"Verb":"set","Key":%q,"Value":%q}},{"KV":{"Verb":"get","Key":%q}}]`,
+			key, v, key)
 		list = append(list, encodeRequest("PUT", "/v1/txn", body))
 	}
 	return list
@@ -115,7 +116,8 @@ func populate(ctx context.Context, t target) error {
 func cleanUp(addr string) error {
 	_, err := requestOnce(addr, "DELETE", "/v1/kv/bench/?recurse", nil)
 	for i := range numInstances {
-		if _, e := requestOnce(addr, "PUT", "/v1/catalog/deregister", fmt.Appendf(nil, `{"Node":"bench-%d"}`, i)); err == nil {
+		if _, e := requestOnce(addr, "PUT", "/v1/catalog/deregister", fmt.Appendf(nil, `{"Node":"bench-%d"}`,
+			i)); err == nil {
 			err = e
 		}
 	}

@@ -75,7 +75,8 @@ func (l *largeRun) writeKeys(ctx context.Context) error {
 		for from := worker * batch; from < l.keys && ctx.Err() == nil; from += l.conns * batch {
 			var ops []json.RawMessage
 			for n := from; n < min(from+batch, l.keys); n++ {
-				ops = append(ops, fmt.Appendf(nil, `{"KV":{"Verb":"set","Key":"%s%09d","Value":%s}}`, largePrefix, n, randomValue(rng, l.valueSize)))
+				ops = append(ops, fmt.Appendf(nil, `{"KV":{"Verb":"set","Key":"%s%09d","Value":%s}}`,
+					largePrefix, n, randomValue(rng, l.valueSize)))
 			}
 			body, err := json.Marshal(ops)
 			if err != nil {

@@ -57,7 +57,9 @@ type phaseDurations struct{ warmup, measure time.Duration }
 
 // closedLoop runs workers that each perform exchanges back to back. cpu returns the CPU
 // time that the target's processes have used so far.
-func closedLoop(ctx context.Context, workers int, durations phaseDurations, open opener, cpu func() time.Duration) (*sample, error) {
+func closedLoop(
+	ctx context.Context, workers int, durations phaseDurations, open opener, cpu func() time.Duration,
+) (*sample, error) {
 	var phase atomic.Int32
 	var running sync.WaitGroup
 	total, perWorker := new(sample), make([]sample, workers)
@@ -104,7 +106,8 @@ func closedLoop(ctx context.Context, workers int, durations phaseDurations, open
 func (s *sample) runWorker(do exchange, phase *atomic.Int32, latencies *metric.Distribution) {
 	start := time.Now()
 	for seq := 0; phase.Load() != phaseStop; seq++ {
-		counted := phase.Load() == phaseMeasure // decided at the start, so that the last exchange counts; it may be the slowest
+		// decided at the start, so that the last exchange counts; it may be the slowest
+		counted := phase.Load() == phaseMeasure
 		err := do(seq)
 		now := time.Now()
 		switch {

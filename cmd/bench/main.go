@@ -68,22 +68,28 @@ func exit(err error) {
 
 // comparisonDefaults holds the defaults of -against: short rounds, so that the programs
 // see the same background load.
-var comparisonDefaults = []string{"-rounds=3", "-for=1s", "-warmup=200ms", "-targets=leader,client,cached", "-only=kv-put,kv-get,health,dns-a"}
+var comparisonDefaults = []string{
+	"-rounds=3", "-for=1s", "-warmup=200ms", "-targets=leader,client,cached", "-only=kv-put,kv-get,health,dns-a",
+}
 
 func parseFlags() (*bench, options) {
 	b, o := &bench{out: os.Stdout}, options{}
 	flag.StringVar(&o.addr, "addr", "", "`HOST:PORT` of the agents to measure, separated by commas")
 	flag.StringVar(&o.dns, "dns", "", "`HOST:PORT` of their DNS servers, in the same order")
-	flag.StringVar(&o.pids, "pids", "", "`PID` of their processes if they run on this host, in the same order, to report their CPU time")
+	flag.StringVar(&o.pids,
+		"pids", "", "`PID` of their processes if they run on this host, in the same order, to report their CPU time")
 	flag.BoolVar(&o.start, "start", false, "start three servers and a client, and measure them and the bare handlers")
 	flag.StringVar(&o.program, "program", "", "praetor binary `FILE` to start; built from source by default")
-	flag.StringVar(&o.against, "against", "", "compare with these `PROGRAMS`, separated by commas: a praetor, consul or etcd binary, a git revision, bare, or open (the same binary without -secure);\n"+
-		"implies -start, and changes the defaults to "+strings.Join(comparisonDefaults, " "))
+	flag.StringVar(&o.against,
+		"against", "", "compare with these `PROGRAMS`, separated by commas: a praetor, consul or etcd binary, a git revision, bare, or open (the same binary without -secure);\n"+
+			"implies -start, and changes the defaults to "+strings.Join(comparisonDefaults, " "))
 	flag.BoolVar(&o.secure, "secure", false, "start clusters with tokens, mutual TLS between agents and a gossip key")
-	flag.StringVar(&o.roles, "targets", strings.Join(defaultRoles, ","), "measure at these `AGENTS` of a started cluster: leader, follower, client, cached (a client with dns_config.use_cache; DNS only)")
+	flag.StringVar(&o.roles, "targets", strings.Join(defaultRoles, ","),
+		"measure at these `AGENTS` of a started cluster: leader, follower, client, cached (a client with dns_config.use_cache; DNS only)")
 	flag.StringVar(&bindAddr, "bind", bindAddr, "loopback `ADDRESS` on which started programs listen")
 	flag.BoolVar(&o.bare, "bare", false, "measure bare net/http and miekg/dns handlers too")
-	flag.StringVar(&o.only, "only", "", "run only these `WORKLOADS`, separated by commas; default: all except waiters, soak, large, scale, services and storm")
+	flag.StringVar(&o.only,
+		"only", "", "run only these `WORKLOADS`, separated by commas; default: all except waiters, soak, large, scale, services and storm")
 	flag.BoolVar(&o.asJSON, "json", false, "print JSON; times are in microseconds")
 	flag.IntVar(&b.conns, "conns", 64, "number of concurrent connections")
 	flag.IntVar(&b.watchers, "watchers", 5000, "number of watchers in the fanout workload")
@@ -91,12 +97,14 @@ func parseFlags() (*bench, options) {
 	flag.IntVar(&b.keys, "keys", 1_000_000, "number of keys in the large workload")
 	flag.IntVar(&b.valueSize, "value", 100, "value size in bytes in the large workload")
 	flag.IntVar(&b.services, "services", 8000, "number of services in the services workload")
-	flag.IntVar(&b.scaleSize, "size", 10000, "number of keys at the start of the scale workload; nodes, sessions and watchers are in proportion")
+	flag.IntVar(&b.scaleSize, "size", 10000,
+		"number of keys at the start of the scale workload; nodes, sessions and watchers are in proportion")
 	flag.IntVar(&b.agents, "agents", 5000, "number of agents in the storm workload")
 	flag.IntVar(&b.rounds, "rounds", 1, "number of times to measure each target")
 	flag.DurationVar(&b.durations.warmup, "warmup", 2*time.Second, "warm-up time before each measurement")
 	flag.DurationVar(&b.durations.measure, "for", 5*time.Second, "duration of each measurement, or of the soak test")
-	flag.DurationVar(&b.idleTime, "rest", 0, "idle time between the soak test and the final report; tombstones last for 15 minutes")
+	flag.DurationVar(&b.idleTime, "rest", 0,
+		"idle time between the soak test and the final report; tombstones last for 15 minutes")
 	flag.Usage = usage
 	flag.Parse()
 	o.extraArgs = flag.Args()
@@ -112,20 +120,22 @@ func parseFlags() (*bench, options) {
 }
 
 func usage() {
-	fmt.Fprintln(flag.CommandLine.Output(), "bench benchmarks agents that serve Consul's HTTP API and DNS.\n\nWorkloads:")
+	fmt.Fprintln(flag.CommandLine.Output(),
+		"bench benchmarks agents that serve Consul's HTTP API and DNS.\n\nWorkloads:")
 	for _, w := range workloads {
 		fmt.Fprintf(flag.CommandLine.Output(), "  %-18s %s\n", w.name, w.description)
 	}
-	fmt.Fprint(flag.CommandLine.Output(), "  waiters            memory and goroutines of -n blocking queries, and their effect on writes\n"+
-		"  soak               short-lived clients that watch, write and register, for the duration set by -for\n"+
-		"  large              save, delete and restore -keys keys and copy them to a new server, under write load\n"+
-		"  scale              cost of requests with small results, before and after the state grows tenfold from -size keys\n"+
-		"  services           register -services services, each with a check, on one agent\n"+
-		"  storm              restart -agents simulated agents simultaneously, under write load\n\n"+
-		"  bench -start                       run the default workloads on a new cluster\n"+
-		"  bench -against HEAD~1,consul       compare with another revision and with Consul\n"+
-		"  bench -secure -against open        measure the cost of tokens and TLS\n"+
-		"  bench -addr 10.0.0.1:8500,10.0.0.2:8500 -only kv-put,kv-get -rounds 3\n\nOptions:\n")
+	fmt.Fprint(flag.CommandLine.Output(),
+		"  waiters            memory and goroutines of -n blocking queries, and their effect on writes\n"+
+			"  soak               short-lived clients that watch, write and register, for the duration set by -for\n"+
+			"  large              save, delete and restore -keys keys and copy them to a new server, under write load\n"+
+			"  scale              cost of requests with small results, before and after the state grows tenfold from -size keys\n"+
+			"  services           register -services services, each with a check, on one agent\n"+
+			"  storm              restart -agents simulated agents simultaneously, under write load\n\n"+
+			"  bench -start                       run the default workloads on a new cluster\n"+
+			"  bench -against HEAD~1,consul       compare with another revision and with Consul\n"+
+			"  bench -secure -against open        measure the cost of tokens and TLS\n"+
+			"  bench -addr 10.0.0.1:8500,10.0.0.2:8500 -only kv-put,kv-get -rounds 3\n\nOptions:\n")
 	flag.PrintDefaults()
 }
 
@@ -204,7 +214,9 @@ func (b *bench) run(ctx context.Context, o options) error {
 }
 
 // runCustom runs a workload that prints its own report.
-func (b *bench) runCustom(ctx context.Context, o options, programs []program, custom func(context.Context, *bench) error) error {
+func (b *bench) runCustom(
+	ctx context.Context, o options, programs []program, custom func(context.Context, *bench) error,
+) error {
 	if o.against == "" {
 		stop, err := b.start(ctx, programs, defaultRoles)
 		defer stop()

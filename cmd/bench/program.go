@@ -127,7 +127,8 @@ func consulFlags(ctx context.Context, binary string) ([]string, error) {
 		return nil, err
 	}
 	var major, minor int
-	if _, err := fmt.Sscanf(strings.TrimPrefix(strings.TrimPrefix(text, "Consul "), "v"), "%d.%d", &major, &minor); err != nil {
+	if _, err := fmt.Sscanf(strings.TrimPrefix(strings.TrimPrefix(text, "Consul "), "v"), "%d.%d",
+		&major, &minor); err != nil {
 		return nil, fmt.Errorf("%s version: unexpected output %q", binary, text)
 	}
 	version, _, _ := strings.Cut(text, "\n")

@@ -38,7 +38,9 @@ func summarize(w workload, t target, samples []*sample) row {
 	r.Rate = medianOf(samples, (*sample).rate)
 	r.P50, r.P90, r.P99, r.P999 = quantile(0.5), quantile(0.9), quantile(0.99), quantile(0.999)
 	r.Max = medianOf(samples, func(s *sample) float64 { return micros(s.latencies.Summary().Max) })
-	r.CPU = medianOf(samples, func(s *sample) float64 { return micros(s.cpu) / float64(max(1, s.latencies.Summary().Count)) })
+	r.CPU = medianOf(samples, func(s *sample) float64 {
+		return micros(s.cpu) / float64(max(1, s.latencies.Summary().Count))
+	})
 	for _, s := range samples {
 		if r.Errors += s.errors; s.err != nil {
 			r.Error = s.err.Error()
@@ -81,8 +83,10 @@ func writeTable(out io.Writer, rows []row) {
 			name = ""
 		}
 		last = r.Workload
-		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\n", name, cmp.Or(r.Program, "-"), r.Target, formatRate(r.Rate),
-			formatMicros(r.P50), formatMicros(r.P90), formatMicros(r.P99), formatMicros(r.P999), formatMicros(r.Max), formatMicros(r.CPU),
+		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\n",
+			name, cmp.Or(r.Program, "-"), r.Target, formatRate(r.Rate),
+			formatMicros(r.P50), formatMicros(r.P90), formatMicros(r.P99), formatMicros(r.P999),
+			formatMicros(r.Max), formatMicros(r.CPU),
 			formatRatio(r.Ratio), formatRatio(r.OfBare), r.Errors)
 	}
 	tw.Flush()

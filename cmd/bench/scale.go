@@ -200,7 +200,10 @@ func (b *bench) printScale(requests []scaleRequest, small, large scaleResult) {
 	for i, name := range names {
 		s, l := small.costs[i], large.costs[i]
 		from, to := s.time.Seconds()*1e6, l.time.Seconds()*1e6
-		table = append(table, []string{name, whole(from), whole(to), growth(from, to), whole(s.allocs), whole(l.allocs), growth(s.allocs, l.allocs)})
+		table = append(table, []string{
+			name, whole(from), whole(to), growth(from, to), whole(s.allocs),
+			whole(l.allocs), growth(s.allocs, l.allocs),
+		})
 		if i < len(requests) { // idle CPU time is often 0, which has no ratio
 			b.figures = append(b.figures, figure{name + ", large (µs)", to})
 		}

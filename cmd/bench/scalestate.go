@@ -19,7 +19,8 @@ func scaleSizeFor(keys int) scaleSize {
 }
 
 func (s scaleSize) String() string {
-	return fmt.Sprintf("%d keys, %d tombstones, %d nodes and instances, %d sessions, %d watchers", s.keys, s.tombstones, s.nodes, s.sessions, s.watchers)
+	return fmt.Sprintf("%d keys, %d tombstones, %d nodes and instances, %d sessions, %d watchers",
+		s.keys, s.tombstones, s.nodes, s.sessions, s.watchers)
 }
 
 // scaleState is the data that the "scale" workload has added to a cluster.
@@ -47,13 +48,19 @@ func (s *scaleState) grow(ctx context.Context, to scaleSize) error {
 		{"fixed keys", "/v1/txn", 0, 10, 10, func(n int) string {
 			return keyOp("set", fmt.Sprint("small/", n)) + "," + keyOp("set", "deleted/kept")
 		}},
-		{"keys", "/v1/txn", from.keys, to.keys, txnSize, func(n int) string { return keyOp("set", fmt.Sprintf("keys/%02d/%d", n%20, n)) }},
+		{"keys", "/v1/txn", from.keys, to.keys, txnSize, func(n int) string {
+			return keyOp("set", fmt.Sprintf("keys/%02d/%d", n%20, n))
+		}},
 		{"tombstones", "/v1/txn", from.tombstones, to.tombstones, txnSize / 2, func(n int) string {
 			key := fmt.Sprint("deleted/", n)
 			return keyOp("set", key) + "," + keyOp("delete", key)
 		}},
-		{"nodes", "/v1/catalog/register", from.nodes, to.nodes, 1, func(n int) string { return scaleRegistration(n, "large") }},
-		{"fixed instances", "/v1/catalog/register", 0, 3, 1, func(n int) string { return scaleRegistration(n, "small") }},
+		{"nodes", "/v1/catalog/register", from.nodes, to.nodes, 1, func(n int) string {
+			return scaleRegistration(n, "large")
+		}},
+		{"fixed instances", "/v1/catalog/register", 0, 3, 1, func(n int) string {
+			return scaleRegistration(n, "small")
+		}},
 		{"sessions", "/v1/session/create", from.sessions, to.sessions, 1, func(n int) string {
 			return fmt.Sprintf(`{"Node":%q,"TTL":"1h","NodeChecks":[]}`, scaleNode(n))
 		}},
@@ -121,7 +128,8 @@ func (s *scaleState) addWatchers(ctx context.Context) error {
 			return fmt.Errorf("watcher %d of %d: %w", n+1, s.size.watchers, err)
 		}
 		s.watchers = append(s.watchers, c)
-		if _, err := c.Write(encodeRequest("GET", fmt.Sprintf("/v1/kv/%swatched/%d?index=%d&wait=10m", scalePrefix, n, resp.index), nil)); err != nil {
+		if _, err := c.Write(encodeRequest("GET", fmt.Sprintf("/v1/kv/%swatched/%d?index=%d&wait=10m",
+			scalePrefix, n, resp.index), nil)); err != nil {
 			return err
 		}
 	}

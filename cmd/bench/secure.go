@@ -89,11 +89,14 @@ func (c *cluster) createToken(ctx context.Context) error {
 			return err
 		})
 	}
-	if err := send(c.http[0], "PUT", "/v1/acl/policy", map[string]any{"Name": "bench", "Rules": benchRules}); err != nil {
+	if err := send(c.http[0], "PUT", "/v1/acl/policy",
+		map[string]any{"Name": "bench", "Rules": benchRules}); err != nil {
 		return err
 	}
 	accessor := randomUUID()
-	token := map[string]any{"AccessorID": accessor, "SecretID": c.token, "Policies": []map[string]string{{"Name": "bench"}}}
+	token := map[string]any{
+		"AccessorID": accessor, "SecretID": c.token, "Policies": []map[string]string{{"Name": "bench"}},
+	}
 	if err := send(c.http[0], "PUT", "/v1/acl/token", token); err != nil {
 		return err
 	}

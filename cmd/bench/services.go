@@ -33,7 +33,8 @@ func runServices(ctx context.Context, b *bench) error {
 		cpuBefore, start := b.cluster.cpu(), time.Now()
 		from, to := b.services*step/serviceBatches, b.services*(step+1)/serviceBatches
 		for n := from; n < to; n++ {
-			body := fmt.Appendf(nil, `{"Name":"%s%d","Port":80,"Check":{"TTL":"1h","Status":"passing"}}`, servicePrefix, n)
+			body := fmt.Appendf(nil, `{"Name":"%s%d","Port":80,"Check":{"TTL":"1h","Status":"passing"}}`,
+				servicePrefix, n)
 			if _, err := c.doOK(encodeRequest("PUT", "/v1/agent/service/register", body)); err != nil {
 				return err
 			}
@@ -42,7 +43,8 @@ func runServices(ctx context.Context, b *bench) error {
 		if err := b.cluster.waitForServices(ctx, to); err != nil {
 			return err
 		}
-		fmt.Fprintf(b.out, "%4d-%-5d %12s %12s  ", from, to, formatSeconds(registered), formatSeconds(time.Since(start)))
+		fmt.Fprintf(b.out, "%4d-%-5d %12s %12s  ",
+			from, to, formatSeconds(registered), formatSeconds(time.Since(start)))
 		for i, after := range b.cluster.cpu() {
 			fmt.Fprintf(b.out, " %s %s;", b.cluster.agents[i].name, formatSeconds(after-cpuBefore[i]))
 		}

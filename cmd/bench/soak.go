@@ -82,7 +82,8 @@ func printSoakReport(ctx context.Context, b *bench, targets []target, label stri
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(b.out, "  %s: %.0f goroutines, %.1f MiB resident, %.1f MiB live, %.0f tombstones;", t.name, fp.goroutines, float64(fp.rssBytes)/(1<<20), fp.liveBytes/(1<<20), fp.tombstones)
+		fmt.Fprintf(b.out, "  %s: %.0f goroutines, %.1f MiB resident, %.1f MiB live, %.0f tombstones;",
+			t.name, fp.goroutines, float64(fp.rssBytes)/(1<<20), fp.liveBytes/(1<<20), fp.tombstones)
 	}
 	fmt.Fprintln(b.out)
 	return nil
@@ -133,7 +134,8 @@ func soakClient(rng *rand.Rand, addr string) error {
 // soakSession locks a key. It usually releases the lock, but sometimes lets the
 // session's TTL expire instead.
 func soakSession(rng *rand.Rand, c *conn) error {
-	resp, err := c.do(encodeRequest("PUT", "/v1/session/create", []byte(`{"TTL":"10s","Behavior":"delete","LockDelay":"0s"}`)))
+	resp, err := c.do(encodeRequest("PUT", "/v1/session/create",
+		[]byte(`{"TTL":"10s","Behavior":"delete","LockDelay":"0s"}`)))
 	if err != nil {
 		return err
 	}
@@ -148,7 +150,8 @@ func soakSession(rng *rand.Rand, c *conn) error {
 	if err := json.Unmarshal(resp.body, &s); err != nil {
 		return fmt.Errorf("/v1/session/create: %w", err)
 	}
-	if _, err := c.doOK(encodeRequest("PUT", fmt.Sprintf("/v1/kv/bench/soak/lock%d?acquire=%s", rng.IntN(10), s.ID), nil)); err != nil {
+	if _, err := c.doOK(encodeRequest("PUT", fmt.Sprintf("/v1/kv/bench/soak/lock%d?acquire=%s",
+		rng.IntN(10), s.ID), nil)); err != nil {
 		return err
 	}
 	if rng.IntN(10) == 0 {
@@ -160,7 +163,10 @@ func soakSession(rng *rand.Rand, c *conn) error {
 
 // soakWatch sends a blocking query, and waits for the response half of the time.
 func soakWatch(rng *rand.Rand, c *conn) error {
-	path := [...]string{"/v1/kv/bench/soak/0", "/v1/kv/bench/soak/?recurse", "/v1/kv/bench/nothing", "/v1/health/service/" + serviceName, "/v1/catalog/services"}[rng.IntN(5)]
+	path := [...]string{
+		"/v1/kv/bench/soak/0", "/v1/kv/bench/soak/?recurse",
+		"/v1/kv/bench/nothing", "/v1/health/service/" + serviceName, "/v1/catalog/services",
+	}[rng.IntN(5)]
 	resp, err := c.do(encodeRequest("GET", path, nil))
 	if err != nil {
 		return err
@@ -170,7 +176,8 @@ func soakWatch(rng *rand.Rand, c *conn) error {
 		sep = "&"
 	}
 	wait := time.Duration(1+rng.IntN(500)) * time.Millisecond
-	if _, err := c.Write(encodeRequest("GET", fmt.Sprintf("%s%sindex=%d&wait=%v", path, sep, resp.index, wait), nil)); err != nil {
+	if _, err := c.Write(encodeRequest("GET", fmt.Sprintf("%s%sindex=%d&wait=%v",
+		path, sep, resp.index, wait), nil)); err != nil {
 		return err
 	}
 	if rng.IntN(2) == 0 {
@@ -187,7 +194,8 @@ func soakRequest(rng *rand.Rand) []byte {
 	case 0:
 		return encodeRequest("PUT", "/v1/catalog/register", registration(n%numInstances))
 	case 1:
-		return encodeRequest("PUT", "/v1/agent/service/register", fmt.Appendf(nil, `{"Name":"bench-soak-%d","Port":80}`, n%numInstances))
+		return encodeRequest("PUT", "/v1/agent/service/register",
+			fmt.Appendf(nil, `{"Name":"bench-soak-%d","Port":80}`, n%numInstances))
 	case 2:
 		return encodeRequest("DELETE", fmt.Sprintf("/v1/kv/bench/soak/%d", n), nil)
 	}

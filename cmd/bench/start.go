@@ -109,7 +109,8 @@ func (c *cluster) startAgents(ctx context.Context) (err error) {
 	}
 	c.flags = append(c.flags, "-config-file="+file)
 	for i := range numServers {
-		if err := c.startAgent(fmt.Sprintf("s%d", i+1), true, fmt.Sprintf("-bootstrap-expect=%d", numServers)); err != nil {
+		if err := c.startAgent(fmt.Sprintf("s%d", i+1), true,
+			fmt.Sprintf("-bootstrap-expect=%d", numServers)); err != nil {
 			return err
 		}
 	}
@@ -138,7 +139,8 @@ func (c *cluster) startAgent(name string, server bool, flags ...string) error {
 	}
 	flag := func(name string, v any) string { return fmt.Sprintf("-%s=%v", name, v) }
 	args := []string{"agent", flag("bind", bindAddr), flag("client", bindAddr), "-serf-wan-port=-1", "-log-level=warn",
-		flag("http-port", ports[0]), flag("dns-port", ports[1]), flag("server-port", ports[2]), flag("serf-lan-port", ports[3])}
+		flag("http-port", ports[0]), flag("dns-port", ports[1]), flag("server-port", ports[2]),
+		flag("serf-lan-port", ports[3])}
 	// Leave out the agent's own address: Consul stops retrying once it has joined itself.
 	args = append(args, c.joinFlags...)
 	if server {

@@ -43,7 +43,8 @@ func (b *bench) runStep(ctx context.Context, name string, rate int, do func(cont
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(b.out, stepLineFormat, name, formatSeconds(elapsed), formatSeconds(longestWait), fmt.Sprint(writes), fmt.Sprint(after-before))
+	fmt.Fprintf(b.out, stepLineFormat, name, formatSeconds(elapsed), formatSeconds(longestWait),
+		fmt.Sprint(writes), fmt.Sprint(after-before))
 	b.figures = append(b.figures, figure{name + " (s)", elapsed.Seconds()})
 	b.lastStep = name
 	return nil

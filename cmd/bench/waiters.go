@@ -72,7 +72,9 @@ func startWaiterProcess(addr, from string, n int, index uint64) (*waiterProcess,
 	if err != nil {
 		return nil, err
 	}
-	p := &waiterProcess{cmd: exec.Command(self, holdCommand, addr, from, strconv.Itoa(n), strconv.FormatUint(index, 10))}
+	p := &waiterProcess{
+		cmd: exec.Command(self, holdCommand, addr, from, strconv.Itoa(n), strconv.FormatUint(index, 10)),
+	}
 	p.cmd.Stderr = os.Stderr
 	in, err := p.cmd.StdinPipe()
 	if err != nil {
@@ -153,13 +155,15 @@ func runWaiters(ctx context.Context, b *bench) error {
 	}()
 	for remaining := b.waiters; remaining > 0; remaining -= waitersPerProcess {
 		i := len(procs)
-		p, err := startWaiterProcess(targets[i%len(targets)].http, fmt.Sprintf("127.0.1.%d", i+1), min(remaining, waitersPerProcess), index)
+		p, err := startWaiterProcess(targets[i%len(targets)].http, fmt.Sprintf("127.0.1.%d", i+1),
+			min(remaining, waitersPerProcess), index)
 		if err != nil {
 			return err
 		}
 		procs = append(procs, p)
 	}
-	fmt.Fprintf(b.out, "%d waiters on %d servers, started in %v\n", b.waiters, len(targets), time.Since(start).Round(time.Millisecond))
+	fmt.Fprintf(b.out, "%d waiters on %d servers, started in %v\n",
+		b.waiters, len(targets), time.Since(start).Round(time.Millisecond))
 	if err := sleep(ctx, 3*time.Second); err != nil {
 		return err
 	}
@@ -188,7 +192,8 @@ func (b *bench) printWriteLatency(ctx context.Context, t target, label string) e
 func printSample(out io.Writer, s *sample, label string) {
 	times := s.latencies.Summary()
 	fmt.Fprintf(out, "one writer, %s: p50 %v  p99 %v  max %v\n", label,
-		times.Quantile(0.5).Round(time.Microsecond), times.Quantile(0.99).Round(time.Microsecond), times.Max.Round(time.Microsecond))
+		times.Quantile(0.5).Round(time.Microsecond), times.Quantile(0.99).Round(time.Microsecond),
+		times.Max.Round(time.Microsecond))
 }
 
 // wakeAll writes the key that all waiters are blocked on, while another client writes

@@ -165,6 +165,8 @@ func fanOut(ctx context.Context, b *bench, t target) (*sample, error) {
 		s.cpu = t.cpu() - cpuBefore
 		writes = append(writes, s)
 	}
-	slices.SortFunc(writes, func(a, b *sample) int { return int(a.latencies.Summary().Max - b.latencies.Summary().Max) })
+	slices.SortFunc(writes, func(a, b *sample) int {
+		return int(a.latencies.Summary().Max - b.latencies.Summary().Max)
+	})
 	return writes[len(writes)/2], nil
 }

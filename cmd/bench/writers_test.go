@@ -27,6 +27,7 @@ func TestWritersRetryRejectedWrites(t *testing.T) {
 	<-enough
 	longest, written := w.stop()
 	if longest <= 0 || written < 9 || written != accepted.Load() {
-		t.Errorf("counted %d writes, server accepted %d, longest wait %v; want equal counts of at least 9 and a positive wait", written, accepted.Load(), longest)
+		t.Errorf("counted %d writes, server accepted %d, longest wait %v; want equal counts of at least 9 and a positive wait",
+			written, accepted.Load(), longest)
 	}
 }

@@ -47,7 +47,8 @@ func awaitRcode(p *process.Agent, rcode int, name string) {
 // newToken creates a token from the JSON in body, authenticating with managementSecret.
 func newToken(p *process.Agent, managementSecret, body string) (token struct{ AccessorID, SecretID string }) {
 	p.T.Helper()
-	if err := json.Unmarshal([]byte(p.AwaitResponse(200, "", "PUT", withToken(managementSecret, "/v1/acl/token"), body).Body), &token); err != nil {
+	if err := json.Unmarshal([]byte(p.AwaitResponse(200, "", "PUT", withToken(managementSecret, "/v1/acl/token"), body).Body),
+		&token); err != nil {
 		p.T.Fatal(err)
 	}
 	return token
@@ -73,7 +74,8 @@ func TestBootstrapSecureCluster(t *testing.T) {
 	node := newToken(s, root, `{"NodeIdentities": [{"NodeName": "web1", "Datacenter": "dc1"}]}`)
 	client.AwaitResponse(200, "", "PUT", withToken(root, "/v1/agent/token/agent"), `{"Token": "`+node.SecretID+`"}`)
 	client.AwaitResponse(403, "'service:write'", "PUT", withToken(web.SecretID, "/v1/agent/service/register"), `{"Name": "db"}`)
-	client.MustDo(200, "PUT", withToken(web.SecretID, "/v1/agent/service/register"), `{"Name": "web", "Check": {"TTL": "1h", "Status": "passing"}}`)
+	client.MustDo(200, "PUT", withToken(web.SecretID, "/v1/agent/service/register"),
+		`{"Name": "web", "Check": {"TTL": "1h", "Status": "passing"}}`)
 	s.AwaitResponse(200, "service:web", "GET", withToken(root, "/v1/health/service/web"), "")
 	for _, p := range []*process.Agent{client, s} {
 		awaitRcode(p, dns.RcodeNameError, "web.service.consul")

@@ -15,7 +15,8 @@ import (
 func aclCommands() []command {
 	return slices.Concat(
 		[]command{aclBootstrapCommand, aclExplainCommand, aclSetAgentTokenCommand},
-		tokenCommands(), policyKind.commands(), roleKind.commands(), authMethodKind.commands(), bindingRuleKind.commands(),
+		tokenCommands(), policyKind.commands(), roleKind.commands(),
+		authMethodKind.commands(), bindingRuleKind.commands(),
 		[]command{templateListCommand, templateReadCommand, templatePreviewCommand, loginCommand, logoutCommand},
 	)
 }

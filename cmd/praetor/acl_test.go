@@ -50,7 +50,8 @@ func TestACLCommands(t *testing.T) {
 				return info.Mode().String()
 			default:
 				var out bytes.Buffer
-				if code := run(t.Context(), mapToStrings(c.Args, ids.expand), newStreams(strings.NewReader(c.Input), &out, &out)); code != 0 {
+				if code := run(t.Context(), mapToStrings(c.Args, ids.expand),
+					newStreams(strings.NewReader(c.Input), &out, &out)); code != 0 {
 					fmt.Fprintln(&out, "exit", code)
 				}
 				return ids.replaceIDs(out.String())

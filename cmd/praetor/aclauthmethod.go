@@ -132,7 +132,8 @@ func editBindingRule(fs *flag.FlagSet, update bool) editFunc[client.BindingRule]
 	variableFlag(fs, "bind-vars", "=", &v)
 	return func(_ context.Context, _ *invocation, b *client.BindingRule) error {
 		copySetFlags(fs, map[string]*string{
-			"method": &b.AuthMethod, "description": &b.Description, "selector": &b.Selector, "bind-type": &b.BindType, "bind-name": &b.BindName,
+			"method": &b.AuthMethod, "description": &b.Description, "selector": &b.Selector,
+			"bind-type": &b.BindType, "bind-name": &b.BindName,
 		})
 		b.BindType, b.BindVars = cmp.Or(b.BindType, "service"), cmp.Or(v, b.BindVars)
 		switch {

@@ -58,8 +58,10 @@ func (l *listOption[T]) apply(list *[]T, alwaysMerge bool) error {
 
 // linkFlags defines the flags that attach policies or roles.
 func linkFlags[T any](fs *flag.FlagSet, k aclKind[T], withAppend bool, l *listOption[client.Link]) {
-	l.define(fs, withAppend, k.subcommand+"-id", "`ID` or unique ID prefix of a "+k.subcommand+" to attach", func(s string) (client.Link, error) { return client.Link{ID: s}, nil })
-	l.define(fs, withAppend, k.subcommand+"-name", "`name` of a "+k.subcommand+" to attach", func(s string) (client.Link, error) { return client.Link{Name: s}, nil })
+	l.define(fs, withAppend, k.subcommand+"-id", "`ID` or unique ID prefix of a "+k.subcommand+
+		" to attach", func(s string) (client.Link, error) { return client.Link{ID: s}, nil })
+	l.define(fs, withAppend, k.subcommand+"-name", "`name` of a "+k.subcommand+
+		" to attach", func(s string) (client.Link, error) { return client.Link{Name: s}, nil })
 }
 
 // resolveLinks expands the ID prefixes in links to full IDs.
@@ -84,11 +86,14 @@ type grantOptions struct {
 func grantFlags(fs *flag.FlagSet, withAppend bool) *grantOptions {
 	o := new(grantOptions)
 	linkFlags(fs, policyKind, withAppend, &o.policies)
-	o.services.define(fs, withAppend, "service-identity", "grant the permissions of a service, as `NAME[:DC,DC]`", parseServiceIdentity)
-	o.nodes.define(fs, withAppend, "node-identity", "grant the permissions of an agent, as `NODE:DC`", parseNodeIdentity)
-	o.templates.define(fs, withAppend, "templated-policy", "`name` of a policy template to attach, such as builtin/dns", func(s string) (client.TemplatedPolicy, error) {
-		return client.TemplatedPolicy{TemplateName: s}, nil
-	})
+	o.services.define(fs, withAppend, "service-identity", "grant the permissions of a service, as `NAME[:DC,DC]`",
+		parseServiceIdentity)
+	o.nodes.define(fs, withAppend, "node-identity", "grant the permissions of an agent, as `NODE:DC`",
+		parseNodeIdentity)
+	o.templates.define(fs, withAppend, "templated-policy", "`name` of a policy template to attach, such as builtin/dns",
+		func(s string) (client.TemplatedPolicy, error) {
+			return client.TemplatedPolicy{TemplateName: s}, nil
+		})
 	variableFlag(fs, "var", ":", &o.variables)
 	return o
 }
@@ -154,8 +159,12 @@ func (b *textBlock) addGrants(g client.Grants, roles []client.Link) {
 	}
 	b.addList("Policies", mapToStrings(g.Policies, link))
 	b.addList("Roles", mapToStrings(roles, link))
-	b.addList("Service Identities", mapToStrings(g.ServiceIdentities, func(i client.ServiceIdentity) string { return i.ServiceName + scope(i.Datacenters) }))
-	b.addList("Node Identities", mapToStrings(g.NodeIdentities, func(i client.NodeIdentity) string { return i.NodeName + " (Datacenter: " + i.Datacenter + ")" }))
+	b.addList("Service Identities", mapToStrings(g.ServiceIdentities, func(i client.ServiceIdentity) string {
+		return i.ServiceName + scope(i.Datacenters)
+	}))
+	b.addList("Node Identities", mapToStrings(g.NodeIdentities, func(i client.NodeIdentity) string {
+		return i.NodeName + " (Datacenter: " + i.Datacenter + ")"
+	}))
 	b.addList("Templated Policies", mapToStrings(g.TemplatedPolicies, func(t client.TemplatedPolicy) string {
 		return strings.TrimSpace(t.TemplateName+" "+t.TemplateVariables.Name) + scope(t.Datacenters)
 	}))

@@ -110,7 +110,8 @@ func (k aclKind[T]) update() command {
 }
 
 func (k aclKind[T]) delete() command {
-	about := fmt.Sprintf("Deletes one %s. This cannot be undone.\n\n    $ praetor acl %s delete %s", k.noun(), k.subcommand, k.example)
+	about := fmt.Sprintf("Deletes one %s. This cannot be undone.\n\n    $ praetor acl %s delete %s",
+		k.noun(), k.subcommand, k.example)
 	return k.command("delete", about, func(fs *flag.FlagSet) action {
 		find := k.finder(fs, false)
 		return func(ctx context.Context, c *invocation) error {

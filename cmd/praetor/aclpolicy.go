@@ -37,7 +37,8 @@ func editPolicy(fs *flag.FlagSet, _ bool) editFunc[client.Policy] {
 	nameFlags(fs)
 	rules := fs.String("rules", "", "`rules` in HCL or JSON, @FILE, or - for standard input")
 	var datacenters listOption[string]
-	datacenters.define(fs, false, "valid-datacenter", "restrict the policy to this `datacenter`; may be repeated", func(s string) (string, error) { return s, nil })
+	datacenters.define(fs, false, "valid-datacenter", "restrict the policy to this `datacenter`; may be repeated",
+		func(s string) (string, error) { return s, nil })
 	return func(_ context.Context, c *invocation, p *client.Policy) (err error) {
 		copySetFlags(fs, map[string]*string{"name": &p.Name, "description": &p.Description})
 		if p.Name == "" {

@@ -39,7 +39,8 @@ func tokenCommands() []command {
 		k.command("create", k.aboutCreate, createToken),
 		k.command("read", "Prints one token.\n\n    $ praetor acl token read -self -expanded", readToken),
 		k.update(),
-		k.command("clone", "Creates a token with the same permissions as an existing one.\n\n    $ praetor acl token clone "+k.example, cloneToken),
+		k.command("clone", "Creates a token with the same permissions as an existing one.\n\n    $ praetor acl token clone "+k.example,
+			cloneToken),
 		k.delete(), k.list(),
 	}
 }

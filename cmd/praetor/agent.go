@@ -123,7 +123,10 @@ func ownClient(a *agent.Agent, token string) client.Config {
 
 // supervise waits for a signal or for the agent to exit on its own, and returns the
 // exit code. If auto_reload_config is set, it also polls the files for changes.
-func supervise(ctx context.Context, cfg *config.Config, files *configFiles, a *agent.Agent, notifier systemdSocket, log *slog.Logger, signals <-chan os.Signal, stderr output) int {
+func supervise(
+	ctx context.Context, cfg *config.Config, files *configFiles, a *agent.Agent, notifier systemdSocket,
+	log *slog.Logger, signals <-chan os.Signal, stderr output,
+) int {
 	var poll <-chan time.Time
 	if cfg.AutoReload {
 		poll = time.Tick(filePollInterval)
@@ -196,7 +199,9 @@ func stopAgent(a *agent.Agent, leave bool, log *slog.Logger, signals <-chan os.S
 
 // newLogger returns the agent's logger, its level (which a reload may change), and a
 // function that reopens the log file after another program has rotated it.
-func newLogger(c config.Log, stderr io.Writer) (log *slog.Logger, level *slog.LevelVar, reopen func() error, err error) {
+func newLogger(
+	c config.Log, stderr io.Writer,
+) (log *slog.Logger, level *slog.LevelVar, reopen func() error, err error) {
 	w, reopen := stderr, func() error { return nil }
 	if c.File != "" {
 		f, err := openLogFile(c)

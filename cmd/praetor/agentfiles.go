@@ -85,7 +85,9 @@ func (f *configFiles) load() (*config.Config, []string, error) {
 	// The agent reads these files later. If one changes before then, the only cost is
 	// an extra reload.
 	for _, p := range ports {
-		for _, in := range []fileInput{{p.CAFile, fileContent}, {p.CertFile, fileContent}, {p.KeyFile, fileContent}, {p.CAPath, treeContent}} {
+		for _, in := range []fileInput{
+			{p.CAFile, fileContent}, {p.CertFile, fileContent}, {p.KeyFile, fileContent}, {p.CAPath, treeContent},
+		} {
 			if in.path != "" {
 				digests[in] = in.digest()
 			}

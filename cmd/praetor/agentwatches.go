@@ -103,7 +103,9 @@ func (w *watchManager) watch(ctx context.Context, a *agent.Agent, def config.Wat
 		case def.HTTP.URL != "":
 			err = withHostOnly(def.HTTP.URL, sendWebhook(ctx, def.HTTP, s))
 		case def.Shell != "":
-			err = o.runHandler(ctx, &invocation{streams: newStreams(nil, &output, &output), args: []string{def.Shell}}, s)
+			err = o.runHandler(ctx, &invocation{
+				streams: newStreams(nil, &output, &output), args: []string{def.Shell},
+			}, s)
 		default:
 			err = o.runHandler(ctx, &invocation{streams: newStreams(nil, &output, &output), args: def.Args}, s)
 		}

@@ -90,14 +90,16 @@ func TestAgentStartupErrors(t *testing.T) {
 		args []string
 		want []string
 	}{
-		{"broken JSON", []string{"-dev", "-config-file=" + file("{\n  \"server\": true,\n  \"ports\": {,}\n}")}, []string{"c.json", "3", "13"}},
+		{"broken JSON", []string{"-dev", "-config-file=" + file("{\n  \"server\": true,\n  \"ports\": {,}\n}")},
+			[]string{"c.json", "3", "13"}},
 		{"unknown key", []string{"-dev", "-config-file=" + file(`{"datacentre": "x"}`)}, []string{"datacentre", "c.json", "datacenter"}},
 		{"unknown flag", []string{"-dev", "-nonsense"}, []string{"nonsense"}},
 		{"no data directory", []string{"-server", "-bind=" + free}, []string{"data", "-dev"}},
 		{"port in use", []string{"-dev", "-bind=" + p.IP, "-client=" + p.IP}, []string{p.IP, "in use", "-serf-lan-port"}},
 		{"HTTP port in use", []string{"-dev", "-bind=" + free, "-client=" + p.IP}, []string{p.IP + ":8500", "in use", "-http-port"}},
 		{"data directory in use", append(second, "-data-dir="+usedDir), []string{usedDir, "in use by another process"}},
-		{"copy of a data directory", append(second, "-data-dir="+copied, "-join="+running.IP), []string{"holder", running.IP, "copies of the same data directory"}},
+		{"copy of a data directory", append(second, "-data-dir="+copied, "-join="+running.IP),
+			[]string{"holder", running.IP, "copies of the same data directory"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			q := startBackground(t, append([]string{"agent"}, tc.args...)...)
@@ -140,7 +142,9 @@ func TestGarbageOnEveryPort(t *testing.T) {
 	for _, port := range []int{8300, 8301, 8500, 8600} {
 		addr := net.JoinHostPort(p.IP, strconv.Itoa(port))
 		for _, size := range []int{1, 2, 100, 5000} {
-			for _, prefix := range []string{"", "P", "H", "\x00\x00\x00\x10", "\xff\xff\xff\xff", "GET / HTTP/1.1\r\n\r\n", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"} {
+			for _, prefix := range []string{
+				"", "P", "H", "\x00\x00\x00\x10", "\xff\xff\xff\xff", "GET / HTTP/1.1\r\n\r\n", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
+			} {
 				c, err := net.Dial("tcp", addr)
 				if err != nil {
 					t.Fatal(err)
@@ -190,7 +194,10 @@ func TestHelpAndSuggestions(t *testing.T) {
 	if code != 0 {
 		t.Errorf("praetor -h: exit %d", code)
 	}
-	for _, c := range []string{"agent", "members", "join", "leave", "kv get", "kv put", "kv delete", "catalog nodes", "catalog services", "info", "version", "validate"} {
+	for _, c := range []string{
+		"agent", "members", "join", "leave", "kv get", "kv put", "kv delete", "catalog nodes",
+		"catalog services", "info", "version", "validate",
+	} {
 		first, _, _ := strings.Cut(c, " ")
 		if !strings.Contains(out, first) {
 			t.Errorf("praetor -h does not mention %s", first)

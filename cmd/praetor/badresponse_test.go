@@ -52,9 +52,11 @@ func TestNoCommandTreatsBadResponseAsSuccess(t *testing.T) {
 	for _, args := range [][]string{
 		{"members"}, {"join", "10.0.0.1"}, {"leave"}, {"force-leave", "n1"}, {"event", "-name=x"},
 		{"watch", "-type=key", "-key=a"}, {"monitor"}, {"maint"}, {"maint", "-enable"}, {"maint", "-disable", "-service=x"},
-		{"kv", "get", "a"}, {"kv", "get", "-recurse", "a"}, {"kv", "get", "-keys", "a"}, {"kv", "put", "a", "1"}, {"kv", "delete", "a"}, {"kv", "delete", "-recurse", "a"},
+		{"kv", "get", "a"}, {"kv", "get", "-recurse", "a"}, {"kv", "get", "-keys", "a"}, {"kv", "put", "a", "1"},
+		{"kv", "delete", "a"}, {"kv", "delete", "-recurse", "a"},
 		{"kv", "export", "a"}, {"kv", "import", "@" + keys}, {"lock", "-try=1s", "a", "true"},
-		{"history"}, {"kv", "track"}, {"kv", "track", "a"}, {"kv", "history", "a"}, {"kv", "history", "-purge", "a"}, {"kv", "revert", "-to=1", "a"},
+		{"history"}, {"kv", "track"}, {"kv", "track", "a"}, {"kv", "history", "a"},
+		{"kv", "history", "-purge", "a"}, {"kv", "revert", "-to=1", "a"},
 		{"session", "list"}, {"session", "info", "7dc8e5e6-0000-4000-8000-000000000000"}, {"session", "create"},
 		{"session", "renew", "7dc8e5e6-0000-4000-8000-000000000000"}, {"session", "destroy", "7dc8e5e6-0000-4000-8000-000000000000"},
 		{"services", "register", "-name=x"}, {"services", "deregister", "-id=x"},

@@ -47,7 +47,8 @@ nodes that were registered through the API.
 		detailed := fs.Bool("detailed", false, "show full IDs, tagged addresses and metadata")
 		service := fs.String("service", "", "list only nodes that run the service with this `name`")
 		o := listFlags(fs)
-		fs.StringVar(&o.Near, "near", "", "sort by round-trip time from this `node`; _agent means the agent's\nown node")
+		fs.StringVar(&o.Near,
+			"near", "", "sort by round-trip time from this `node`; _agent means the agent's\nown node")
 		return func(ctx context.Context, c *invocation) error {
 			if err := readFilter(c, &o.Filter); err != nil {
 				return err
@@ -158,7 +159,8 @@ func listServices(ctx context.Context, c *invocation, node string, o client.Quer
 func listFlags(fs *flag.FlagSet) *client.QueryOptions {
 	o := new(client.QueryOptions)
 	filterFlag(fs, &o.Filter)
-	fs.Var((*keyValueFlag)(&o.NodeMeta), "node-meta", "include only nodes with this `KEY=VALUE` metadata; may be repeated")
+	fs.Var((*keyValueFlag)(&o.NodeMeta),
+		"node-meta", "include only nodes with this `KEY=VALUE` metadata; may be repeated")
 	return o
 }
 

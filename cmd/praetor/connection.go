@@ -106,7 +106,8 @@ func (c *connection) configure(inv *invocation, s scope) (err error) {
 		inv.warn("-token has no effect with -token-file")
 	}
 	if !inv.client.UsesTLS() {
-		inv.warnIgnored("because the address does not start with https://", "ca-file", "ca-path", "client-cert", "client-key", "tls-server-name")
+		inv.warnIgnored("because the address does not start with https://",
+			"ca-file", "ca-path", "client-cert", "client-key", "tls-server-name")
 	}
 	c.address = inv.client.Address()
 	return nil
@@ -128,7 +129,8 @@ func (c *connection) findToken(fs *flag.FlagSet) (origin string, err error) {
 	emptyOption := ""
 	for _, source := range []struct{ origin, file, token string }{
 		{"-token-file", c.tokenFile, ""}, {"-token", "", c.token},
-		{"$CONSUL_HTTP_TOKEN_FILE", os.Getenv("CONSUL_HTTP_TOKEN_FILE"), ""}, {"$CONSUL_HTTP_TOKEN", "", os.Getenv("CONSUL_HTTP_TOKEN")},
+		{"$CONSUL_HTTP_TOKEN_FILE", os.Getenv("CONSUL_HTTP_TOKEN_FILE"), ""},
+		{"$CONSUL_HTTP_TOKEN", "", os.Getenv("CONSUL_HTTP_TOKEN")},
 	} {
 		option, isOption := strings.CutPrefix(source.origin, "-")
 		switch c.token = strings.TrimSpace(source.token); {
@@ -193,7 +195,8 @@ func (c *connection) explain(err error) string {
 		return strings.Replace(err.Error(), apiErr.Error(), apiErr.Message, 1)
 	case errors.As(err, &urlErr) && !errors.Is(err, context.Canceled):
 		if advice := c.tls.advice(err); advice != "" {
-			return strings.Replace(err.Error(), urlErr.Error(), fmt.Sprintf("HTTPS request to %s failed: %v. %s", c.address, rootCause(urlErr.Err), advice), 1)
+			return strings.Replace(err.Error(), urlErr.Error(), fmt.Sprintf("HTTPS request to %s failed: %v. %s",
+				c.address, rootCause(urlErr.Err), advice), 1)
 		}
 		return strings.Replace(err.Error(), urlErr.Error(), fmt.Sprintf(
 			"cannot reach an agent at %s: %v. Start one with 'praetor agent -dev', or specify another address with -http-addr",

@@ -48,10 +48,12 @@ func TestDebugRecordsEveryPart(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "out")
 	ip := startDevAgent(t, "-hcl=enable_debug = true").IP
-	if _, stderr, code := runCLI(t, "debug", "-http-addr="+ip, "-duration=1s", "-archive=false", "-output="+dir); code != 0 || stderr != "" {
+	if _, stderr, code := runCLI(t, "debug", "-http-addr="+ip, "-duration=1s", "-archive=false", "-output="+dir); code != 0 ||
+		stderr != "" {
 		t.Fatalf("exit %d: %s", code, stderr)
 	}
-	for _, name := range strings.Fields("index.json agent.json host.json members.json agent.log profile.prof trace.out */metrics.json */heap.prof */goroutine.prof") {
+	for _, name := range strings.Fields(
+		"index.json agent.json host.json members.json agent.log profile.prof trace.out */metrics.json */heap.prof */goroutine.prof") {
 		found, _ := filepath.Glob(filepath.Join(dir, name))
 		if len(found) == 0 {
 			t.Errorf("%s is missing", name)

@@ -41,13 +41,15 @@ func TestRTTEstimatesFromCoordinates(t *testing.T) {
 	}
 	wantOutput := regexp.MustCompile(`^Estimated s1 <-> client rtt: \d+\.\d{3} ms \(using LAN coordinates\)\n$`)
 	for _, args := range [][]string{{"s1", "client"}, {"s1"}} {
-		if out, stderr, code := runCLI(t, append([]string{"rtt", client.AddrFlag()}, args...)...); code != 0 || !wantOutput.MatchString(out) {
+		if out, stderr, code := runCLI(t, append([]string{"rtt", client.AddrFlag()}, args...)...); code != 0 ||
+			!wantOutput.MatchString(out) {
 			t.Errorf("rtt %v: exit %d: %s%s", args, code, out, stderr)
 		}
 	}
 	mustFail(t, `Could not find a coordinate for node "blind"`, "rtt", client.AddrFlag(), "s1", "blind")
 	process.Eventually(t, func() string { // servers join the WAN pool automatically
-		if out, stderr, code := runCLI(t, "rtt", "-wan", client.AddrFlag(), "s1.dc1", "s2.dc1"); code != 0 || !strings.Contains(out, "WAN coordinates") {
+		if out, stderr, code := runCLI(t, "rtt", "-wan", client.AddrFlag(), "s1.dc1", "s2.dc1"); code != 0 ||
+			!strings.Contains(out, "WAN coordinates") {
 			return fmt.Sprintf("rtt -wan: exit %d: %s%s", code, out, stderr)
 		}
 		return ""

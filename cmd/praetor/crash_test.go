@@ -121,7 +121,8 @@ func TestLeaderKilledRepeatedly(t *testing.T) {
 		leader.Start().AwaitReady()
 	}
 	w.verify(t)
-	t.Logf("gap to the next accepted write, %d kills: median %v, longest %v", len(gaps), median(gaps), gaps[len(gaps)-1].Round(time.Millisecond))
+	t.Logf("gap to the next accepted write, %d kills: median %v, longest %v",
+		len(gaps), median(gaps), gaps[len(gaps)-1].Round(time.Millisecond))
 }
 
 // TestAllServersKilledAtOnce is like TestLeaderKilledRepeatedly, but leaves no server

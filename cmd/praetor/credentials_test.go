@@ -43,7 +43,8 @@ func TestEmptyCredentialNeverFallsBack(t *testing.T) {
 	} {
 		t.Setenv("CONSUL_HTTP_TOKEN_FILE", c.file)
 		t.Setenv("CONSUL_HTTP_TOKEN", c.token)
-		if stdout, stderr, code := runCLI(t, strings.Fields(c.line)...); !strings.Contains(stdout+stderr, c.want) || (code == 0) != strings.HasPrefix(c.want, "sent") {
+		if stdout, stderr, code := runCLI(t, strings.Fields(c.line)...); !strings.Contains(stdout+stderr, c.want) ||
+			(code == 0) != strings.HasPrefix(c.want, "sent") {
 			t.Errorf("%+v: exit %d, %s%s", c, code, stdout, stderr)
 		}
 	}
@@ -64,8 +65,11 @@ func TestEnvironmentNeverOverridesTLSFlag(t *testing.T) {
 
 func TestCertCreateWarnsAboutServerName(t *testing.T) {
 	d := newCADir(t)
-	for name, want := range map[string]bool{"*.dc1.consul": true, "Server.dc2.consul": true, "*.service.dc1.example": false, "web.dc1.consul": false} {
-		if out := d.expect(0, "Saved", "tls cert create -client -additional-dnsname="+name); strings.Contains(out, "act as a server") != want {
+	for name, want := range map[string]bool{
+		"*.dc1.consul": true, "Server.dc2.consul": true, "*.service.dc1.example": false, "web.dc1.consul": false,
+	} {
+		if out := d.expect(0, "Saved", "tls cert create -client -additional-dnsname="+name); strings.Contains(out,
+			"act as a server") != want {
 			t.Errorf("%s: %s", name, out)
 		}
 	}

@@ -47,7 +47,8 @@ not be captured.`,
 		fs.DurationVar(&r.interval, "interval", 30*time.Second, "time between captures of metrics and memory")
 		fs.StringVar(&r.output, "output", "", "`name` of the archive (default: praetor-debug-TIME)")
 		fs.BoolVar(&r.archive, "archive", true, "save a .tar.gz file; if false, save a directory")
-		fs.Func("capture", "record only this `part`; may be repeated:\n"+strings.Join(debugParts, ", "), func(s string) error {
+		fs.Func("capture", "record only this `part`; may be repeated:\n"+
+			strings.Join(debugParts, ", "), func(s string) error {
 			if s == "cluster" { // the name used by older Consul versions
 				s = "members"
 			}
@@ -98,7 +99,8 @@ func (r *recording) record(ctx context.Context, c *invocation) error {
 	if r.parts == nil {
 		r.parts = slices.Clone(debugParts)
 	}
-	dir := filepath.Clean(cmp.Or(strings.TrimSuffix(r.output, ".tar.gz"), "praetor-debug-"+time.Now().UTC().Format(debugTimeFormat)))
+	dir := filepath.Clean(cmp.Or(strings.TrimSuffix(r.output, ".tar.gz"),
+		"praetor-debug-"+time.Now().UTC().Format(debugTimeFormat)))
 	if _, err := os.Lstat(dir + ".tar.gz"); err == nil && r.archive {
 		return fmt.Errorf("%s.tar.gz already exists: choose a different -output", dir)
 	}

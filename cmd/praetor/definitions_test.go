@@ -100,7 +100,9 @@ func TestDefinitionsParseIdenticallyFromFileCLIAndHTTP(t *testing.T) {
 				t.Fatal(err)
 			}
 			sent, _ := json.Marshal(defs[0])
-			for source, got := range map[string]localcatalog.Service{"file": cfg.Definitions.Services[0], "command": parseHTTPService(t, sent), "HTTP": parseHTTPService(t, []byte(body))} {
+			for source, got := range map[string]localcatalog.Service{
+				"file": cfg.Definitions.Services[0], "command": parseHTTPService(t, sent), "HTTP": parseHTTPService(t, []byte(body)),
+			} {
 				if diff := cmp.Diff(want, got); diff != "" {
 					t.Errorf("%s: %s: -want +got\n%s", source, body, diff)
 				}
@@ -145,7 +147,8 @@ func TestInvalidDefinitionIsCriticalAndDoesNotReplaceValidOne(t *testing.T) {
 		{web, `service { name = "web" check { os_service = "nginx" ttl = "1m" } }`},
 		{web, `service { name = "web" address = "0.0.0.0" }`},
 		{web, `service { id = "web" port = 99999 }`},
-		{topLevelCheck + `id = "c" ttl = "1m" status = "passing" }`, topLevelCheck + `id = "c" tcp = "a" interval = "1s" status = "passing" }`},
+		{topLevelCheck + `id = "c" ttl = "1m" status = "passing" }`,
+			topLevelCheck + `id = "c" tcp = "a" interval = "1s" status = "passing" }`},
 	} {
 		state := localcatalog.New(0, localcatalog.Config{})
 		load := func(text, want string, wantErrs int) {

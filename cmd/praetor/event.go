@@ -27,8 +27,10 @@ To list received events: curl localhost:8500/v1/event/list?name=deploy`,
 		var e api.UserEvent
 		fs.StringVar(&e.Name, "name", "", "`name` of the event (required)")
 		fs.StringVar(&e.NodeFilter, "node", "", "deliver only to nodes whose name matches this `regexp`")
-		fs.StringVar(&e.ServiceFilter, "service", "", "deliver only to nodes with a service whose name matches this `regexp`")
-		fs.StringVar(&e.TagFilter, "tag", "", "deliver only if one of the service's tags matches this `regexp`;\nrequires -service")
+		fs.StringVar(&e.ServiceFilter,
+			"service", "", "deliver only to nodes with a service whose name matches this `regexp`")
+		fs.StringVar(&e.TagFilter,
+			"tag", "", "deliver only if one of the service's tags matches this `regexp`;\nrequires -service")
 		return func(ctx context.Context, c *invocation) error {
 			if err := rejectEmptyFlags(fs, "node", "service", "tag"); err != nil {
 				return err

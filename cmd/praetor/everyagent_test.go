@@ -29,7 +29,8 @@ func testBasicCommands(t *testing.T, p *process.Agent) {
 	mustSucceed(t, "Reason: why", "maint", addrFlag)
 	mustSucceed(t, "is now disabled", "maint", addrFlag, "-disable", "-service=web")
 	process.Eventually(t, func() string {
-		if out, _, _ := runCLI(t, "catalog", "services", "-tags", addrFlag); !strings.Contains(out, "web ") || !strings.Contains(out, " v1") {
+		if out, _, _ := runCLI(t, "catalog", "services", "-tags", addrFlag); !strings.Contains(out, "web ") ||
+			!strings.Contains(out, " v1") {
 			return "web is not in the catalog: " + out
 		}
 		return ""

@@ -40,7 +40,8 @@ flapping check cannot hide a key change.`,
 			}
 			switch {
 			case len(c.args) > 1:
-				return usageError(fmt.Sprintf("expected one service, got %d arguments: options must come before the service", len(c.args)))
+				return usageError(fmt.Sprintf(
+					"expected one service, got %d arguments: options must come before the service", len(c.args)))
 			case len(c.args) == 1 && *node != "":
 				return usageError("cannot specify both a service and -node")
 			case len(c.args) == 1 && c.args[0] == "":
@@ -113,7 +114,9 @@ func showHistory(ctx context.Context, t *timeline, node string, o client.History
 
 // recentKeyChanges returns the changes of all tracked keys. If the token may not list
 // keys, it says so and returns nil, because the health events are still useful.
-func recentKeyChanges(ctx context.Context, c *invocation, o client.HistoryOptions) (*client.KeyHistory, client.QueryMeta, error) {
+func recentKeyChanges(
+	ctx context.Context, c *invocation, o client.HistoryOptions,
+) (*client.KeyHistory, client.QueryMeta, error) {
 	keys, meta, err := c.client.History.Tree(ctx, "", o)
 	if e := (*client.Error)(nil); errors.As(err, &e) && strings.HasPrefix(e.Message, "Permission denied") {
 		c.stderr.println("Key changes are omitted because the token may not list all keys; use 'praetor kv history -recurse PREFIX'.")

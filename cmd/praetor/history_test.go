@@ -21,7 +21,8 @@ func TestDiffShowsWhatChanged(t *testing.T) {
 		{long + "1", long + "2", "- ..." + long[:50] + "1|+ ..." + long[:50] + "2"},
 		{"", strings.Repeat("a\n", 8), "- (empty)|" + strings.Repeat("+ a|", 6) + "+ ... and 2 more"},
 	} {
-		if got := strings.Join(diffContent(&client.KeyContent{Value: []byte(c.from)}, &client.KeyContent{Value: []byte(c.to)}), "|"); got != c.want {
+		if got := strings.Join(diffContent(&client.KeyContent{Value: []byte(c.from)}, &client.KeyContent{Value: []byte(c.to)}),
+			"|"); got != c.want {
 			t.Errorf("diff of %q and %q = %q, want %q", c.from, c.to, got, c.want)
 		}
 	}
@@ -35,7 +36,8 @@ func TestHistoryCommandsExplainAnOldAgent(t *testing.T) {
 	t.Setenv("CONSUL_HTTP_ADDR", s.URL)
 	for _, line := range []string{"history", "kv track", "kv track a", "kv history a", "kv history -purge a", "kv revert -to=1 a"} {
 		var out bytes.Buffer
-		if code := run(t.Context(), strings.Fields(line), newStreams(nil, &out, &out)); code != exitFailed || !strings.Contains(out.String(), "too old") {
+		if code := run(t.Context(), strings.Fields(line), newStreams(nil, &out, &out)); code != exitFailed ||
+			!strings.Contains(out.String(), "too old") {
 			t.Errorf("%s: exit %d: %s", line, code, &out)
 		}
 	}
@@ -54,7 +56,8 @@ func TestHistoryCommandsReportFilteredResults(t *testing.T) {
 	t.Setenv("CONSUL_HTTP_ADDR", s.URL)
 	for _, line := range []string{"history", "history web", "kv track", "kv history -recurse a/"} {
 		var out bytes.Buffer
-		if code := run(t.Context(), strings.Fields(line), newStreams(nil, &out, &out)); code != 0 || !strings.Contains(out.String(), "token may not read") {
+		if code := run(t.Context(), strings.Fields(line), newStreams(nil, &out, &out)); code != 0 ||
+			!strings.Contains(out.String(), "token may not read") {
 			t.Errorf("%s: exit %d: %s", line, code, &out)
 		}
 	}

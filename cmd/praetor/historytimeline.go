@@ -216,9 +216,14 @@ func (t *timeline) undoLines(ctx context.Context, write, newer []client.KeyVersi
 		switch prefix := t.revertiblePrefix(ctx, write); {
 		case prefix == "":
 		case !slices.ContainsFunc(newer, func(v client.KeyVersion) bool { return strings.HasPrefix(v.Key, prefix) }):
-			return []string{"undo: " + revertCommandLine(t.flags, prefix, client.RevertOptions{To: to, Recurse: true, CAS: asOf})}
+			return []string{
+				"undo: " + revertCommandLine(t.flags, prefix, client.RevertOptions{To: to, Recurse: true, CAS: asOf}),
+			}
 		case len(write) > maxKeysPerWrite:
-			return []string{"preview an undo, along with later changes: " + commandLine(t.flags, "kv revert", prefix, "-recurse", "-dry-run", fmt.Sprint("-to=", to))}
+			return []string{
+				"preview an undo, along with later changes: " + commandLine(t.flags, "kv revert", prefix,
+					"-recurse", "-dry-run", fmt.Sprint("-to=", to)),
+			}
 		}
 	}
 	for _, v := range write[:min(len(write), maxKeysPerWrite)] {

@@ -135,13 +135,16 @@ func printKeyring(c *invocation, r api.Keyring) {
 // printFailedMembers prints the members that did not respond.
 func printFailedMembers(c *invocation, r api.Keyring) {
 	if len(r.Failed) > 0 {
-		c.stdout.printf("  unreachable: %s; if the keys changed while a member was down, restart it with the new key in -encrypt\n", strings.Join(r.Failed, ", "))
+		c.stdout.printf("  unreachable: %s; if the keys changed while a member was down, restart it with the new key in -encrypt\n",
+			strings.Join(r.Failed, ", "))
 	}
 }
 
 // changeKeyring applies a keyring operation and prints the members that missed it. arg
 // is a key, @FILE or -.
-func changeKeyring(ctx context.Context, c *invocation, verb string, apply func(context.Context, string) error, arg string) error {
+func changeKeyring(
+	ctx context.Context, c *invocation, verb string, apply func(context.Context, string) error, arg string,
+) error {
 	key, err := readSecret(c, arg)
 	if err != nil {
 		return err

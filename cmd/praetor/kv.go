@@ -48,7 +48,8 @@ shows the -after option that continues the listing.
 		var o kvGetOptions
 		fs.BoolVar(&o.recurse, "recurse", false, "print all keys under the prefix, with their values")
 		fs.BoolVar(&o.keys, "keys", false, "print only the names of the keys under the prefix")
-		fs.StringVar(&o.separator, "separator", "/", "with -keys, truncate names after the next separator;\n\"\" lists full names")
+		fs.StringVar(&o.separator, "separator", "/",
+			"with -keys, truncate names after the next separator;\n\"\" lists full names")
 		fs.BoolVar(&o.detailed, "detailed", false, "show indexes, flags and the session that holds the lock")
 		fs.BoolVar(&o.base64, "base64", false, "show values in base64")
 		fs.IntVar(&o.page.Limit, "limit", 0, "with -keys or -recurse, print at most this `number` of keys")
@@ -121,7 +122,8 @@ func keyArgument(args []string, optional bool) (string, error) {
 	case len(args) == 0 || args[0] == "" && !optional:
 		return "", usageError("a key is required")
 	case len(args) > 1:
-		return "", usageError(fmt.Sprintf("expected one key, got %d arguments: options must come before the key", len(args)))
+		return "", usageError(fmt.Sprintf("expected one key, got %d arguments: options must come before the key",
+			len(args)))
 	}
 	return strings.TrimPrefix(args[0], "/"), nil
 }
@@ -214,7 +216,8 @@ func (o *kvPutOptions) put(ctx context.Context, c *invocation) (err error) {
 	case isFlagSet(c.flags, "modify-index") && !o.cas:
 		return usageError("-modify-index requires -cas; otherwise the key would be written regardless of its index")
 	case len(c.args) > 2:
-		return usageError(fmt.Sprintf("expected a key and a value, got %d arguments: quote the value if it contains spaces", len(c.args)))
+		return usageError(fmt.Sprintf("expected a key and a value, got %d arguments: quote the value if it contains spaces",
+			len(c.args)))
 	}
 	if e.Key, err = keyArgument(c.args[:min(len(c.args), 1)], false); err != nil {
 		return err
@@ -246,7 +249,9 @@ func (o *kvPutOptions) put(ctx context.Context, c *invocation) (err error) {
 	write, successMsg, failureMsg := c.client.KV.CAS, "Data written to", "CAS failed"
 	switch {
 	case o.acquire:
-		write, successMsg, failureMsg = c.client.KV.Acquire, "Lock acquired on", "another session holds the lock, or its lock-delay has not expired"
+		write = c.client.KV.Acquire
+		successMsg = "Lock acquired on"
+		failureMsg = "another session holds the lock, or its lock-delay has not expired"
 	case o.release:
 		write, successMsg, failureMsg = c.client.KV.Release, "Lock released on", "the session does not hold the lock"
 	case !o.cas:

@@ -157,7 +157,8 @@ func kvHistory(ctx context.Context, t *timeline, key string, recurse bool, o cli
 	case !h.Recording:
 		return errNotRecording
 	case !h.Tracked && len(h.Versions) == 0:
-		return fmt.Errorf("%q is not tracked, so it has no history. To record future changes, run: %s", cmp.Or(key, "/"), commandLine(t.flags, "kv track", key))
+		return fmt.Errorf("%q is not tracked, so it has no history. To record future changes, run: %s",
+			cmp.Or(key, "/"), commandLine(t.flags, "kv track", key))
 	}
 	t.addKeyVersions(ctx, h.Versions, meta.Index)
 	t.print()
@@ -169,7 +170,8 @@ func kvHistory(ctx context.Context, t *timeline, key string, recurse bool, o cli
 }
 
 func kvPurge(ctx context.Context, c *invocation, key string, recurse bool) error {
-	if err := c.rejectFlags("with -purge, which erases all old values", "limit", "since", "stale", "format"); err != nil {
+	if err := c.rejectFlags("with -purge, which erases all old values",
+		"limit", "since", "stale", "format"); err != nil {
 		return err
 	}
 	if key == "" {
@@ -261,7 +263,8 @@ func printRevert(c *invocation, key string, o client.RevertOptions, r client.Rev
 		c.stdout.printf("Nothing to revert: %s is the same as at index %d\n", c.args[0], o.To)
 	case o.DryRun:
 		o.CAS = r.Index
-		c.stdout.printf("Dry run: %s would change. To apply exactly this, run:\n%s%s\n", keys, detailIndent, revertCommandLine(c.flags, key, o))
+		c.stdout.printf("Dry run: %s would change. To apply exactly this, run:\n%s%s\n",
+			keys, detailIndent, revertCommandLine(c.flags, key, o))
 	default:
 		undo := revertCommandLine(c.flags, key, client.RevertOptions{To: r.Index - 1, Recurse: o.Recurse, CAS: r.Index})
 		c.stdout.printf("Success! Reverted %s to index %d\nundo: %s\n", keys, o.To, undo)

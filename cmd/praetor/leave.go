@@ -71,7 +71,8 @@ node, and run the command against a server.
 		var o forceLeaveOptions
 		fs.BoolVar(&o.prune, "prune", false, "remove the member from the member list instead of marking it as left")
 		fs.BoolVar(&o.wan, "wan", false, "remove the node, given as NODE.DATACENTER, from the WAN pool")
-		fs.BoolVar(&o.force, "force", false, "with -datacenter, proceed even if some of its servers are alive;\nlive servers are not removed")
+		fs.BoolVar(&o.force, "force", false,
+			"with -datacenter, proceed even if some of its servers are alive;\nlive servers are not removed")
 		return o.run
 	},
 }

@@ -98,7 +98,9 @@ func lock(ctx context.Context, c *invocation, o lockOptions) error {
 		return err
 	}
 	o.logf(c, "Lock acquired, running %q", strings.Join(argv, " "))
-	err = (&child{argv: argv, useShell: o.shell, passStdin: o.passStdin, ignoredSignals: stopSignals, streams: c.streams}).run(ctx, l.Context())
+	err = (&child{
+		argv: argv, useShell: o.shell, passStdin: o.passStdin, ignoredSignals: stopSignals, streams: c.streams,
+	}).run(ctx, l.Context())
 	o.logf(c, "Command ended, releasing lock")
 	releaseCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
@@ -167,7 +169,8 @@ func acquireLock(ctx context.Context, c *invocation, prefix string, o lockOption
 	}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return nil, fmt.Errorf("Lock acquisition failed: %s/.lock is still held by another client after %v", prefix, o.timeout)
+		return nil, fmt.Errorf("Lock acquisition failed: %s/.lock is still held by another client after %v",
+			prefix, o.timeout)
 	case errors.Is(err, context.Canceled):
 		return nil, errors.New("Lock acquisition was interrupted")
 	}

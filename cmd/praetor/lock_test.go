@@ -271,7 +271,8 @@ func TestLockHoldersDoNotOverlapDuringFailover(t *testing.T) {
 	case <-longHolder.Done():
 	}
 	if h := lockHolder(t, client, "long"); len(livePIDs(pids())) != 2 || h != originalSession {
-		t.Errorf("want the lock still held by %s, got holder %q and running processes %v: %s", originalSession, h, livePIDs(pids()), longHolder.Output())
+		t.Errorf("want the lock still held by %s, got holder %q and running processes %v: %s",
+			originalSession, h, livePIDs(pids()), longHolder.Output())
 	}
 	b, _ := os.ReadFile(file)
 	// Three lockers take six turns each.

@@ -15,7 +15,8 @@ import (
 func TestWaitingLockNamesHolders(t *testing.T) {
 	srv := httptest.NewServer(api.New(api.Config{Datacenter: "dc1", Store: apitest.NewStore(), Agent: &apitest.Agent{}}))
 	defer srv.Close()
-	if status := registerInCatalog(t, srv.URL, `{"Node": "n1", "Address": "10.0.0.1", "Check": {"CheckID": "serfHealth", "Name": "serf", "Status": "passing"}}`); status != "" {
+	if status := registerInCatalog(t, srv.URL,
+		`{"Node": "n1", "Address": "10.0.0.1", "Check": {"CheckID": "serfHealth", "Name": "serf", "Status": "passing"}}`); status != "" {
 		t.Fatal(status)
 	}
 	c, err := client.New(client.Config{Address: srv.URL})
@@ -36,7 +37,8 @@ func TestWaitingLockNamesHolders(t *testing.T) {
 		inv.stderr.raw = stderr
 		_, err := acquireLock(ctx, inv, prefix, lockOptions{maxHolders: n})
 		cancel()
-		if got := stderr.String(); err == nil || !strings.HasPrefix(got, "Waiting for "+prefix+"/.lock, held by ") || strings.Count(got, `("mailer" on node n1)`) != n {
+		if got := stderr.String(); err == nil || !strings.HasPrefix(got, "Waiting for "+prefix+"/.lock, held by ") ||
+			strings.Count(got, `("mailer" on node n1)`) != n {
 			t.Errorf("%s: %v: %s", prefix, err, got)
 		}
 	}

@@ -214,7 +214,8 @@ func didYouMean(word string, names []string) string {
 var unsupportedCommands = []struct{ names, reason string }{
 	{"troubleshoot ports", "'praetor members' shows which agents are reachable; test a single port with a tool such as nc"},
 	{"connect,intention,config,troubleshoot,resource", "there is no service mesh"},
-	{"peering,services export,services exported-services", "cluster peering is not supported; use 'praetor join -wan' to connect datacenters"},
+	{"peering,services export,services exported-services",
+		"cluster peering is not supported; use 'praetor join -wan' to connect datacenters"},
 	{"namespace,partition,license", "there are no namespaces, admin partitions or licenses"},
 	{"exec", "agents do not run remote commands; set up a handler with 'praetor watch -type=event' and trigger it with 'praetor event'"},
 	{"-autocomplete-install,-autocomplete-uninstall", "see 'praetor completion -h'"},

@@ -38,7 +38,8 @@ Exits with status 2 if no member matches.`,
 		var o membersOptions
 		fs.BoolVar(&o.detailed, "detailed", false, "show every tag of each member")
 		filterFlag(fs, &o.filter)
-		fs.StringVar(&o.status, "status", ".*", "list only members whose status matches this `regexp`,\nsuch as 'failed|left'")
+		fs.StringVar(&o.status, "status", ".*",
+			"list only members whose status matches this `regexp`,\nsuch as 'failed|left'")
 		fs.BoolVar(&o.wan, "wan", false, "list the servers in the WAN pool (the request goes to a server)")
 		fs.StringVar(&o.segment, "segment", "", "")
 		fs.BoolVar(&o.check, "check", false,
@@ -201,7 +202,8 @@ func checkWANServers(ctx context.Context, c *invocation) error {
 	for _, s := range servers {
 		for _, p := range s.Paths {
 			if p.Error != "" {
-				advice = append(advice, fmt.Sprintf("%s: %s failed at %s (%s): %s", s.Node, p.For, p.Address, strings.ToUpper(p.Network), p.Error))
+				advice = append(advice, fmt.Sprintf("%s: %s failed at %s (%s): %s",
+					s.Node, p.For, p.Address, strings.ToUpper(p.Network), p.Error))
 			}
 		}
 	}

@@ -71,7 +71,9 @@ func TestMembersListsAllAgents(t *testing.T) {
 	if err := json.Unmarshal([]byte(client.MustDo(200, "GET", "/v1/agent/members", "").Body), &raw); err != nil {
 		t.Fatal(err)
 	}
-	for _, field := range []string{"Name", "Addr", "Port", "Tags", "Status", "ProtocolMin", "ProtocolMax", "ProtocolCur", "DelegateMin", "DelegateMax", "DelegateCur"} {
+	for _, field := range []string{
+		"Name", "Addr", "Port", "Tags", "Status", "ProtocolMin", "ProtocolMax", "ProtocolCur", "DelegateMin", "DelegateMax", "DelegateCur",
+	} {
 		if _, ok := raw[0][field]; !ok {
 			t.Errorf("no %s in %v", field, raw[0])
 		}

@@ -181,7 +181,8 @@ func TestRestartFromSnapshot(t *testing.T) {
 		t.Errorf("got %d keys, want %d", len(keys), writes)
 	}
 	t.Logf("ready %v after the start", time.Since(restarted).Round(time.Millisecond))
-	if got := p.MustDo(200, "GET", fmt.Sprintf("/v1/kv/fill/%06d?raw", writes-1), "").Body; len(got) < valueBytes || !strings.HasPrefix(got, fmt.Sprintf("%d.", writes-1)) {
+	if got := p.MustDo(200, "GET", fmt.Sprintf("/v1/kv/fill/%06d?raw", writes-1), "").Body; len(got) < valueBytes ||
+		!strings.HasPrefix(got, fmt.Sprintf("%d.", writes-1)) {
 		t.Errorf("the last key has %d bytes", len(got))
 	}
 }

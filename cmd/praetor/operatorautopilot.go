@@ -36,7 +36,8 @@ setting, see 'praetor operator autopilot set-config -h'.
 		cfg, err := c.client.Operator.Autopilot(ctx)
 		return c.show(cfg, err, func() {
 			c.stdout.printf("CleanupDeadServers = %v\nLastContactThreshold = %v\nMaxTrailingLogs = %d\nMinQuorum = %d\nServerStabilizationTime = %v\n",
-				cfg.CleanupDeadServers, cfg.LastContactThreshold, cfg.MaxTrailingLogs, cfg.MinQuorum, cfg.ServerStabilizationTime)
+				cfg.CleanupDeadServers, cfg.LastContactThreshold, cfg.MaxTrailingLogs,
+				cfg.MinQuorum, cfg.ServerStabilizationTime)
 		})
 	},
 }
@@ -56,9 +57,11 @@ configuration at the same time.
 		// the current configuration, so the other settings are preserved.
 		var cfg api.AutopilotConfiguration
 		var changes []func()
-		fs.Func("cleanup-dead-servers", "remove a failed server once it has been replaced, or after 10 minutes\n(`true or false`)",
+		fs.Func("cleanup-dead-servers",
+			"remove a failed server once it has been replaced, or after 10 minutes\n(`true or false`)",
 			setLater(&changes, &cfg.CleanupDeadServers, strconv.ParseBool))
-		fs.Func("last-contact-threshold", "maximum `duration` that a healthy server may go without contact with\nthe leader",
+		fs.Func("last-contact-threshold",
+			"maximum `duration` that a healthy server may go without contact with\nthe leader",
 			setLater(&changes, (*time.Duration)(&cfg.LastContactThreshold), time.ParseDuration))
 		fs.Func("max-trailing-logs", "maximum `number` of log entries that a healthy server may lag behind",
 			setLater(&changes, &cfg.MaxTrailingLogs, parsePositive))
@@ -215,6 +218,7 @@ Servers:
       Last Contact:    %v
       Last Term:       %d
       Last Index:      %d
-`, id, v.Name, v.Address, v.Version, v.Status, v.NodeType, v.NodeStatus, v.Healthy, v.LastContact, v.LastTerm, v.LastIndex)
+`, id, v.Name, v.Address, v.Version, v.Status, v.NodeType, v.NodeStatus,
+			v.Healthy, v.LastContact, v.LastTerm, v.LastIndex)
 	}
 }

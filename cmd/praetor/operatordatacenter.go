@@ -28,7 +28,9 @@ The status is "removed" if all servers have left. The name stays reserved.`,
 		var claims []datacenterClaim
 		for _, dc := range all {
 			add := func(cluster api.DatacenterCluster, status string) {
-				claims = append(claims, datacenterClaim{dc.Name, cluster.Cluster, cluster.Epoch, status, append([]string{}, cluster.Servers...)})
+				claims = append(claims, datacenterClaim{
+					dc.Name, cluster.Cluster, cluster.Epoch, status, append([]string{}, cluster.Servers...),
+				})
 			}
 			switch {
 			case dc.Cluster == "":
@@ -80,9 +82,11 @@ first, because the other datacenters overwrite their ACL data with its data.`,
 			if err != nil {
 				return err
 			}
-			c.stdout.printf("Datacenter %q is now cluster %s (%s)\n", c.args[0], r.Cluster, strings.Join(r.Servers, ", "))
+			c.stdout.printf("Datacenter %q is now cluster %s (%s)\n",
+				c.args[0], r.Cluster, strings.Join(r.Servers, ", "))
 			if len(r.Unreached) > 0 {
-				c.stderr.printf("Not reached: %s. These servers will catch up once they are reachable and run this release.\n", strings.Join(r.Unreached, ", "))
+				c.stderr.printf("Not reached: %s. These servers will catch up once they are reachable and run this release.\n",
+					strings.Join(r.Unreached, ", "))
 			}
 			return nil
 		}

@@ -53,7 +53,9 @@ func newLAN(t *testing.T, n int) (*lan, []string) {
 		})
 		l.mustRunIP("link", "add", cable, "type", "veth", "peer", "name", "eth0", "netns", host)
 		l.mustRunIP("link", "set", cable, "master", l.prefix, "up")
-		for _, args := range [][]string{{"addr", "add", ips[i] + "/24", "dev", "eth0"}, {"link", "set", "eth0", "up"}, {"link", "set", "lo", "up"}} {
+		for _, args := range [][]string{
+			{"addr", "add", ips[i] + "/24", "dev", "eth0"}, {"link", "set", "eth0", "up"}, {"link", "set", "lo", "up"},
+		} {
 			l.mustRunIP(append([]string{"-n", host}, args...)...)
 		}
 	}
@@ -112,7 +114,8 @@ func TestPartitionedLeader(t *testing.T) {
 	leaderIndex := slices.Index(ps, leader)
 	others := ps.Except(leader)
 	l.unplug(leaderIndex)
-	t.Logf("a write was accepted %v after the leader was partitioned", awaitAcceptedWrite(t, others, "without-leader").Round(time.Millisecond))
+	t.Logf("a write was accepted %v after the leader was partitioned",
+		awaitAcceptedWrite(t, others, "without-leader").Round(time.Millisecond))
 	l.plug(leaderIndex)
 	started := time.Now()
 	process.Eventually(t, func() string {

@@ -45,7 +45,10 @@ func startReleaseServer(t *testing.T, binary string) *process.Agent {
 }
 
 // sampleDataPaths are the endpoints that return everything writeSampleData writes.
-var sampleDataPaths = []string{"/v1/kv/app/?recurse", "/v1/catalog/node/ext", "/v1/health/node/ext", "/v1/session/list", "/v1/query", "/v1/operator/autopilot/configuration"}
+var sampleDataPaths = []string{
+	"/v1/kv/app/?recurse", "/v1/catalog/node/ext", "/v1/health/node/ext", "/v1/session/list",
+	"/v1/query", "/v1/operator/autopilot/configuration",
+}
 
 // writeSampleData writes data of every kind and returns the response body for each of
 // sampleDataPaths.

@@ -55,7 +55,8 @@ func (c *invocation) checkDatacenter(ctx context.Context, s scope) error {
 			return err
 		}
 		if !slices.ContainsFunc(known, isWanted) {
-			return fmt.Errorf("cannot use -datacenter=%s: the known datacenters are %s", want, strings.Join(known, ", "))
+			return fmt.Errorf("cannot use -datacenter=%s: the known datacenters are %s",
+				want, strings.Join(known, ", "))
 		}
 	}
 	return nil

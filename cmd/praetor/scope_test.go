@@ -155,12 +155,15 @@ func sampleLines() (lines [][]string) {
 // which is unreachable here, or refuses.
 func TestNoCommandIgnoresDatacenter(t *testing.T) {
 	f := newFakeAgent(t)
-	for _, line := range append(sampleLines(), []string{"members", "-wan"}, []string{"members", "-check"}, []string{"rtt", "n1"}, []string{"rtt", "-wan", "n1.dc1"}) {
+	for _, line := range append(sampleLines(), []string{"members", "-wan"}, []string{"members", "-check"},
+		[]string{"rtt", "n1"}, []string{"rtt", "-wan", "n1.dc1"}) {
 		out := f.run(line, "-datacenter=dc2")
 		// The fake has no ACL system, and says so before it looks at ?dc.
 		forwarded := strings.Contains(out.stderr, "No path to datacenter") ||
-			strings.Contains(out.stderr, "ACL support disabled") && strings.Contains(out.requests[0], " /v1/acl/") && strings.Contains(out.requests[0], "dc=dc2")
-		refused := strings.Contains(out.stderr, "cannot use -datacenter=dc2") && len(out.requests) == 1 && strings.HasPrefix(out.requests[0], "GET ")
+			strings.Contains(out.stderr, "ACL support disabled") && strings.Contains(out.requests[0], " /v1/acl/") &&
+				strings.Contains(out.requests[0], "dc=dc2")
+		refused := strings.Contains(out.stderr, "cannot use -datacenter=dc2") && len(out.requests) == 1 &&
+			strings.HasPrefix(out.requests[0], "GET ")
 		if out.code == exitOK || !forwarded && !refused {
 			t.Errorf("%q: %+v", line, out)
 		}

@@ -78,7 +78,10 @@ func TestAgentOutputContainsNoSecrets(t *testing.T) {
 	p.Start().AwaitReady()
 	process.Eventually(t, func() string {
 		checks := p.MustDo(200, "GET", "/v1/health/node/n1", "").Body + p.Output()
-		for _, want := range []string{"full=1", "/echo?token=***: 200 OK", "unsupported protocol", "302 Found", "db://", "watch handler failed", "watch handler finished"} {
+		for _, want := range []string{
+			"full=1", "/echo?token=***: 200 OK", "unsupported protocol", "302 Found",
+			"db://", "watch handler failed", "watch handler finished",
+		} {
 			if !strings.Contains(checks, want) {
 				return want + " is missing from " + checks
 			}
@@ -106,7 +109,8 @@ func TestAgentOutputContainsNoSecrets(t *testing.T) {
 	checkNoSecret("the log", p.Output())
 
 	const stored = "http://me:sesame@db/?token=sesame"
-	p.MustDo(200, "PUT", "/v1/catalog/register", `{"Node": "ext", "Address": "127.0.0.1", "Check": {"Name": "db", "Definition": {"HTTP": "`+stored+`"}}}`)
+	p.MustDo(200, "PUT", "/v1/catalog/register",
+		`{"Node": "ext", "Address": "127.0.0.1", "Check": {"Name": "db", "Definition": {"HTTP": "`+stored+`"}}}`)
 	if got := p.MustDo(200, "GET", "/v1/health/node/ext", "").Body; !strings.Contains(got, stored) {
 		t.Errorf("the definition for an external monitor has changed: %s", got)
 	}

@@ -48,7 +48,8 @@ Services persist across agent restarts until you run 'services deregister'.`,
 		return func(ctx context.Context, c *invocation) error {
 			c.warnIgnored("because only an address and a port are supported", "socket")
 			if len(c.args) > 0 {
-				if err := c.rejectFlags("with a file: set it in the file", "id", "address", "port", "tag", "tagged-address", "meta", "kind"); err != nil {
+				if err := c.rejectFlags("with a file: set it in the file",
+					"id", "address", "port", "tag", "tagged-address", "meta", "kind"); err != nil {
 					return err
 				}
 			}
@@ -112,7 +113,9 @@ configuration files, delete it there and run 'praetor reload'.
 // readDefinitions returns the services in the files named by the arguments. If there
 // are no files, it returns d, the service described by the flags. In that case the flag
 // flagName is required; flagValue is its value.
-func readDefinitions(c *invocation, d api.ServiceDefinition, flagName, flagValue string) ([]api.ServiceDefinition, error) {
+func readDefinitions(
+	c *invocation, d api.ServiceDefinition, flagName, flagValue string,
+) ([]api.ServiceDefinition, error) {
 	switch {
 	case len(c.args) > 0 && flagValue != "":
 		return nil, usageError(fmt.Sprintf("cannot specify both -%s and a file", flagName))
@@ -130,8 +133,10 @@ func readDefinitions(c *invocation, d api.ServiceDefinition, flagName, flagValue
 			return nil, multilineError{err}
 		case len(services) == 0:
 			return nil, fmt.Errorf(`%s: no service found: expected {"service": {...}} or {"services": [...]}`, name)
-		case hasTopLevelChecks && flagName == "name": // when registering: without its check, the service would always be healthy
-			return nil, fmt.Errorf("%s: a top-level check would not be registered: move it into the service definition", name)
+		case hasTopLevelChecks && flagName == "name":
+			// when registering: without its check, the service would always be healthy
+			return nil, fmt.Errorf("%s: a top-level check would not be registered: move it into the service definition",
+				name)
 		}
 		all = append(all, services...)
 	}

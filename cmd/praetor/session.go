@@ -27,7 +27,9 @@ Lists all sessions, or the sessions on one node. Sessions hold locks on keys.
 		return func(ctx context.Context, c *invocation) error {
 			read := c.client.Session.List
 			if *node != "" {
-				read = func(ctx context.Context, o client.QueryOptions) ([]client.SessionEntry, client.QueryMeta, error) {
+				read = func(
+					ctx context.Context, o client.QueryOptions,
+				) ([]client.SessionEntry, client.QueryMeta, error) {
 					return c.client.Session.Node(ctx, *node, o)
 				}
 			}
@@ -75,7 +77,8 @@ Exits with status 2 if the session does not exist.`,
 			checks = append(checks, check.ID)
 		}
 		c.stdout.table([][]string{
-			{"ID", s.ID}, {"Name", orDash(s.Name)}, {"Node", orDash(s.Node)}, {"Checks", orDash(strings.Join(checks, ", "))},
+			{"ID", s.ID}, {"Name", orDash(s.Name)}, {"Node", orDash(s.Node)},
+			{"Checks", orDash(strings.Join(checks, ", "))},
 			{"TTL", orDash(s.TTL)}, {"LockDelay", s.LockDelay.String()}, {"Behavior", s.Behavior},
 		})
 		return nil
@@ -99,9 +102,11 @@ To hold a lock while a command runs, use 'praetor lock' instead.`,
 		var s client.NewSession
 		fs.StringVar(&s.Name, "name", "", "human-readable `name`")
 		fs.StringVar(&s.Node, "node", "", "`node` that the session belongs to (default: the agent's node)")
-		fs.StringVar(&s.Behavior, "behavior", "release", "what happens to locked keys when the session is invalidated:\nrelease or delete")
+		fs.StringVar(&s.Behavior, "behavior", "release",
+			"what happens to locked keys when the session is invalidated:\nrelease or delete")
 		fs.DurationVar(&s.TTL, "ttl", 0, "expire unless renewed within this time, 10s to 24h; 0 means never")
-		fs.DurationVar(&s.LockDelay, "lock-delay", client.DefaultLockDelay, "how long the session's locks cannot be reacquired after it is\ninvalidated, 0 to 1m")
+		fs.DurationVar(&s.LockDelay, "lock-delay", client.DefaultLockDelay,
+			"how long the session's locks cannot be reacquired after it is\ninvalidated, 0 to 1m")
 		checks := fs.Bool("checks", true, "invalidate the session when its node fails; if false, only the TTL\napplies")
 		return func(ctx context.Context, c *invocation) error {
 			// To the client, a LockDelay of 0 means the default.

@@ -43,9 +43,11 @@ writes backup-0.1.0-dc1.snap:
 
     $ praetor snapshot save -append-filename=version,dc backup.snap`,
 	options: func(fs *flag.FlagSet) action {
-		parts := fs.String("append-filename", "", "comma-separated `parts` to add to the file name:\nversion, dc, node or status (leader or follower)")
+		parts := fs.String("append-filename", "",
+			"comma-separated `parts` to add to the file name:\nversion, dc, node or status (leader or follower)")
 		stale := fs.Bool("stale", false, "allow any server to save its own state, even if there is no leader")
-		noHistory := fs.Bool("no-history", false, "leave out health and key history, which older releases cannot restore")
+		noHistory := fs.Bool("no-history", false,
+			"leave out health and key history, which older releases cannot restore")
 		return func(ctx context.Context, c *invocation) error {
 			name, err := appendFilenameParts(ctx, c, c.args[0], *parts)
 			if err != nil {

@@ -99,7 +99,8 @@ func fetchStatus(ctx context.Context, c *invocation, service string) (api.Cluste
 	case client.IsNotFound(err):
 		err = errors.New("the agent, or the server that it asked, runs an older release that cannot report its status: upgrade it, or use 'praetor members' and 'praetor operator autopilot health'")
 	case errors.Is(err, context.DeadlineExceeded):
-		err = fmt.Errorf("no response within %v: the agent at %s is stuck, or cannot reach the requested datacenter", statusTimeout, c.client.Address())
+		err = fmt.Errorf("no response within %v: the agent at %s is stuck, or cannot reach the requested datacenter",
+			statusTimeout, c.client.Address())
 	}
 	return s, err
 }
@@ -164,7 +165,9 @@ func (s statusScreen) printOverview() {
 		if v.Status == apitypes.InMaintenance {
 			n = v.Maintenance
 		}
-		services = append(services, []string{v.Name, v.Status, fmt.Sprintf("%d of %d", n, v.Total), s.age(v.Since), v.Node, v.Reason})
+		services = append(services, []string{
+			v.Name, v.Status, fmt.Sprintf("%d of %d", n, v.Total), s.age(v.Since), v.Node, v.Reason,
+		})
 	}
 	nodeRows := min(len(nodes), max(screenNodes, screenRows-len(services)))
 	s.printRows([]string{"Node", "Status", "For", "Reason"}, nodes, nodeRows)

@@ -72,10 +72,13 @@ func TestStatusFitsOneScreen(t *testing.T) {
 	s := &api.ClusterStatus{Level: "critical", Time: time.Unix(1e9, 0), Stale: true, Filtered: true}
 	for i := range 500 {
 		s.FailedNodes = append(s.FailedNodes, api.Failure{Node: fmt.Sprint("node", i), Reason: "gone"})
-		s.Services = append(s.Services, api.ServiceStatus{Name: fmt.Sprint("service", i), Reason: strings.Repeat("x", 200), Since: s.Time.Add(-75 * time.Minute)})
+		s.Services = append(s.Services, api.ServiceStatus{
+			Name: fmt.Sprint("service", i), Reason: strings.Repeat("x", 200), Since: s.Time.Add(-75 * time.Minute),
+		})
 	}
 	out, _ := runStatusAgainst(t, s)
-	if strings.Count(out, "\n") > 24 || strings.Count(out, "use -all") != 2 || !strings.Contains(out, "1h15m") || strings.Count(out, "For") != 1 {
+	if strings.Count(out, "\n") > 24 || strings.Count(out, "use -all") != 2 ||
+		!strings.Contains(out, "1h15m") || strings.Count(out, "For") != 1 {
 		t.Errorf("want at most 24 lines, a hint after each table, and durations only for the services; got:\n%s", out)
 	}
 	if out, _ = runStatusAgainst(t, s, "-all"); !strings.Contains(out, "node499") || !strings.Contains(out, "service499") {

@@ -13,7 +13,8 @@ import (
 // facilities maps syslog facility names to their codes.
 var facilities = map[string]syslog.Priority{
 	"AUTH": syslog.LOG_AUTH, "AUTHPRIV": syslog.LOG_AUTHPRIV, "CRON": syslog.LOG_CRON, "FTP": syslog.LOG_FTP,
-	"KERN": syslog.LOG_KERN, "LPR": syslog.LOG_LPR, "MAIL": syslog.LOG_MAIL, "NEWS": syslog.LOG_NEWS, "UUCP": syslog.LOG_UUCP,
+	"KERN": syslog.LOG_KERN, "LPR": syslog.LOG_LPR, "MAIL": syslog.LOG_MAIL,
+	"NEWS": syslog.LOG_NEWS, "UUCP": syslog.LOG_UUCP,
 	"USER": syslog.LOG_USER, "DAEMON": syslog.LOG_DAEMON, "SYSLOG": syslog.LOG_SYSLOG,
 	"LOCAL0": syslog.LOG_LOCAL0, "LOCAL1": syslog.LOG_LOCAL1, "LOCAL2": syslog.LOG_LOCAL2, "LOCAL3": syslog.LOG_LOCAL3,
 	"LOCAL4": syslog.LOG_LOCAL4, "LOCAL5": syslog.LOG_LOCAL5, "LOCAL6": syslog.LOG_LOCAL6, "LOCAL7": syslog.LOG_LOCAL7,

@@ -166,12 +166,14 @@ func (o *certOptions) createCert(c *invocation, role string) error {
 		c.stderr.printf("Warning: the name %s makes this a server certificate: anyone with its key can act as a server and read all data, including ACL tokens\n", o.DNS[i])
 	}
 	if ca.Leaf.NotAfter.Before(cert.Leaf.NotAfter) {
-		c.stderr.printf("Warning: the CA expires before the certificate, on %s\n", ca.Leaf.NotAfter.Format(time.DateOnly))
+		c.stderr.printf("Warning: the CA expires before the certificate, on %s\n",
+			ca.Leaf.NotAfter.Format(time.DateOnly))
 	}
 	c.stdout.printf("==> Using %s and %s\n", caFile, keyFile)
 	// Use the lowest number whose files do not exist yet.
 	for n := 0; ; n++ {
-		if err := saveKeyPair(c.stdout, fmt.Sprintf("%s-%s-%s-%d", o.dc, role, o.domain, n), cert); !errors.Is(err, os.ErrExist) {
+		if err := saveKeyPair(c.stdout, fmt.Sprintf("%s-%s-%s-%d", o.dc, role, o.domain, n),
+			cert); !errors.Is(err, os.ErrExist) {
 			return err
 		}
 	}

@@ -224,8 +224,9 @@ func TestTLSBetweenClientsAndDatacenters(t *testing.T) {
 	const verifyHostname = "verify_server_hostname = true\n"
 	const serverSettings = verifyHostname + "verify_incoming = true\nauto_encrypt { allow_tls = true }"
 	for kind, settings := range map[string][3]string{
-		"gossip key":   {},
-		"auto_encrypt": {d.certConfig("dc1-server-consul-0") + serverSettings, d.certConfig("dc2-server-consul-0") + serverSettings, d.caConfig() + verifyHostname + "auto_encrypt { tls = true }"},
+		"gossip key": {},
+		"auto_encrypt": {d.certConfig("dc1-server-consul-0") + serverSettings, d.certConfig("dc2-server-consul-0") + serverSettings,
+			d.caConfig() + verifyHostname + "auto_encrypt { tls = true }"},
 	} {
 		t.Run(kind, func(t *testing.T) {
 			key, servers := "-encrypt="+newGossipKey(t), process.NewCluster(t, "", 2)

@@ -82,7 +82,8 @@ func validate(c *invocation, format string, quiet bool) error {
 	}
 	// An agent would start despite invalid definitions, but would not be able to use
 	// them.
-	if invalid := localcatalog.New(0, localcatalog.Config{}).ReplaceFileDefinitions(0, cfg.Definitions.Services, cfg.Definitions.Checks); len(invalid) > 0 {
+	if invalid := localcatalog.New(0, localcatalog.Config{}).ReplaceFileDefinitions(0,
+		cfg.Definitions.Services, cfg.Definitions.Checks); len(invalid) > 0 {
 		return fmt.Errorf("%w; definitions that the agent cannot use: %d", invalid[0], len(invalid))
 	}
 	if !quiet {

@@ -37,7 +37,8 @@ var versionCommand = command{
 	action: func(_ context.Context, c *invocation) error {
 		if c.json {
 			return c.stdout.json(versionInfo{
-				Version: buildVersion, Release: version, Revision: revision(), RPC: protocolRange{protocolVersion, protocolVersion, protocolVersion},
+				Version: buildVersion, Release: version, Revision: revision(),
+				RPC: protocolRange{protocolVersion, protocolVersion, protocolVersion},
 			})
 		}
 		c.stdout.printf("Praetor v%s\n", version)

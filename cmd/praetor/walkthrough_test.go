@@ -53,7 +53,8 @@ func TestWalkthroughMembersAndNodes(t *testing.T) {
 	for _, p := range []*process.Agent{server, client} {
 		process.Eventually(t, func() string {
 			nodes := process.GetJSON[[]struct{ Node, Address string }](p, "/v1/catalog/nodes")
-			if len(nodes) != 2 || nodes[0].Node != "con" || nodes[0].Address != server.IP || nodes[1].Node != "consul2" || nodes[1].Address != client.IP {
+			if len(nodes) != 2 || nodes[0].Node != "con" || nodes[0].Address != server.IP || nodes[1].Node != "consul2" ||
+				nodes[1].Address != client.IP {
 				return fmt.Sprintf("want both nodes with their addresses, got %v", nodes)
 			}
 			return ""
@@ -193,7 +194,8 @@ func TestWalkthroughServicesAndChecks(t *testing.T) {
 			ServicePort                int
 			ServiceTags                []string
 		}](p, "/v1/catalog/service/mysql")
-		if len(got) != 1 || got[0].Node != "consul2" || got[0].Address != client.IP || got[0].ServicePort != 3306 || fmt.Sprint(got[0].ServiceTags) != "[mysql db]" {
+		if len(got) != 1 || got[0].Node != "consul2" || got[0].Address != client.IP || got[0].ServicePort != 3306 ||
+			fmt.Sprint(got[0].ServiceTags) != "[mysql db]" {
 			t.Errorf("catalog/service/mysql at %s: %+v", p.IP, got)
 		}
 	}
@@ -203,7 +205,8 @@ func TestWalkthroughServicesAndChecks(t *testing.T) {
 
 	// SIGHUP applies added and changed definitions.
 	os.WriteFile(filepath.Join(dir, "redis.json"), []byte(`{"service": {"name": "redis", "port": 6379}}`), 0o644)
-	os.WriteFile(filepath.Join(dir, "web.json"), []byte(`{"service": {"name": "web", "port": 80, "check": {"script": "true", "interval": "1s"}}}`), 0o644)
+	os.WriteFile(filepath.Join(dir, "web.json"),
+		[]byte(`{"service": {"name": "web", "port": 80, "check": {"script": "true", "interval": "1s"}}}`), 0o644)
 	client.Signal(syscall.SIGHUP)
 	process.Eventually(t, func() string {
 		if r := dig(server, "redis.service.consul", dns.TypeSRV); len(r.Answer) != 1 {

@@ -95,7 +95,9 @@ func TestLinkBetweenDatacenters(t *testing.T) {
 	t.Parallel()
 	l, ips := newLAN(t, 2)
 	link, wan := newWANLink(t, l)
-	dir := configDirWith(t, map[string]string{"gossip.json": `{"gossip_wan": {"probe_interval": "500ms", "probe_timeout": "300ms", "suspicion_mult": 4}}`})
+	dir := configDirWith(t, map[string]string{
+		"gossip.json": `{"gossip_wan": {"probe_interval": "500ms", "probe_timeout": "300ms", "suspicion_mult": 4}}`,
+	})
 	ps := make(process.Cluster, 2)
 	for i := range ps {
 		ps[i] = l.agent(i, ips[i])

@@ -48,10 +48,13 @@ agent is unreachable, the watch keeps retrying.`,
 		fs.StringVar(&o.prefix, "prefix", "", "key `prefix` to watch, for -type=keyprefix")
 		fs.StringVar(&o.service, "service", "", "service `name`; required for -type=service, optional for -type=checks")
 		fs.Var(&o.tags, "tag", "for -type=service, include only instances with this `tag`;\nrepeat to require several tags")
-		fs.BoolVar(&o.passingOnly, "passingonly", false, "for -type=service, include only instances whose checks all pass")
-		fs.StringVar(&o.state, "state", "", "for -type=checks, include only checks in this `state`:\npassing, warning, critical or any")
+		fs.BoolVar(&o.passingOnly, "passingonly", false,
+			"for -type=service, include only instances whose checks all pass")
+		fs.StringVar(&o.state,
+			"state", "", "for -type=checks, include only checks in this `state`:\npassing, warning, critical or any")
 		fs.StringVar(&o.event, "name", "", "event `name`, for -type=event (default: all events)")
-		fs.StringVar(&o.filter, "filter", "", "for nodes, services and checks, include only those that match this\n`expression`")
+		fs.StringVar(&o.filter,
+			"filter", "", "for nodes, services and checks, include only those that match this\n`expression`")
 		fs.BoolVar(&o.shell, "shell", true, "run the command in a shell")
 		return o.run
 	},

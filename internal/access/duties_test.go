@@ -15,7 +15,8 @@ import (
 
 func TestPromotedSecondaryRequiresResetFile(t *testing.T) {
 	newGuard := func() *Guard {
-		return New(Config{Datacenter: "dc2", Primary: "dc1", Tokens: new(Tokens), Dir: datadir.New(t.TempDir(), datadir.Options{}), Now: time.Now,
+		return New(Config{Datacenter: "dc2", Primary: "dc1", Tokens: new(Tokens),
+			Dir: datadir.New(t.TempDir(), datadir.Options{}), Now: time.Now,
 			Store: &singleServer{state.NewMachine().View}, Log: slog.New(slog.DiscardHandler)})
 	}
 	replicated, _ := newSecondary(t)
@@ -23,10 +24,13 @@ func TestPromotedSecondaryRequiresResetFile(t *testing.T) {
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
 	unreplicated.Run(canceled)
-	if _, err := withLocalToken.Write(t.Context(), acl.Put(acl.OpCreate, acl.NewManagementToken("local", "local-secret", "", time.Time{}))); err != nil {
+	if _, err := withLocalToken.Write(t.Context(),
+		acl.Put(acl.OpCreate, acl.NewManagementToken("local", "local-secret", "", time.Time{}))); err != nil {
 		t.Fatal(err)
 	}
-	for name, g := range map[string]*Guard{"replicated": replicated, "never replicated": unreplicated, "with a token of its own": withLocalToken} {
+	for name, g := range map[string]*Guard{
+		"replicated": replicated, "never replicated": unreplicated, "with a token of its own": withLocalToken,
+	} {
 		g.Primary = "dc2"
 		bootstrap := func(id string) error {
 			_, err := g.Bootstrap(t.Context(), acl.NewManagementToken(id, id+"-secret", "", time.Time{}))

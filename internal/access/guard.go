@@ -127,8 +127,9 @@ func (g *Guard) DefaultPolicy() string {
 var ErrUnresolved = errors.New("Permission denied: the token cannot be checked now, and acl.down_policy does not allow the request")
 
 var (
-	errNotCaughtUp = fmt.Errorf("%w: this server has not caught up since it started and cannot check tokens", state.ErrNoLeader)
-	errRootACL     = errors.New("Cannot resolve root ACL") // for the secrets that Consul reserves
+	errNotCaughtUp = fmt.Errorf("%w: this server has not caught up since it started and cannot check tokens",
+		state.ErrNoLeader)
+	errRootACL = errors.New("Cannot resolve root ACL") // for the secrets that Consul reserves
 )
 
 // CatchUp waits until this server has applied all ACL changes committed before the
@@ -173,7 +174,8 @@ func (g *Guard) Caller(ctx context.Context, c Credential, w *radix.Waiter) (*acl
 // LocalCaller is like Caller, but for the agent's own endpoints. These also accept the
 // recovery token and must work before a leader is elected.
 func (g *Guard) LocalCaller(ctx context.Context, c Credential) (*acl.Caller, error) {
-	if d := acl.DigestOf(c.Secret); d != acl.DigestOf("") && (d == acl.DigestOf(g.Tokens.For(Recovery).Secret) || d == acl.DigestOf(g.InternalSecret)) {
+	if d := acl.DigestOf(c.Secret); d != acl.DigestOf("") &&
+		(d == acl.DigestOf(g.Tokens.For(Recovery).Secret) || d == acl.DigestOf(g.InternalSecret)) {
 		return &acl.Caller{Identity: acl.RecoveryIdentity(g.Node), Origin: "acl.tokens." + string(Recovery)}, nil
 	}
 	if g.Store != nil {
@@ -202,7 +204,9 @@ func (g *Guard) newCaller(c Credential, id acl.Identity, err error) (*acl.Caller
 
 // identify resolves a secret in a datacenter and returns its identity and the age of
 // that data.
-func (g *Guard) identify(ctx context.Context, secret, datacenter string, w *radix.Waiter) (acl.Identity, time.Duration, error) {
+func (g *Guard) identify(
+	ctx context.Context, secret, datacenter string, w *radix.Waiter,
+) (acl.Identity, time.Duration, error) {
 	defer g.ResolveTime.AddSince(time.Now())
 	switch {
 	case secret == "allow" || secret == "deny" || secret == "manage":
@@ -233,7 +237,8 @@ func (g *Guard) identify(ctx context.Context, secret, datacenter string, w *radi
 		case !replicated && (err != nil || !id.Token.Local):
 			return g.resolveRemote(ctx, secret)
 		case !replicated:
-			return acl.Identity{}, 0, fmt.Errorf("%w: the policies of datacenter %s have not been replicated yet", ErrUnresolved, g.Primary)
+			return acl.Identity{}, 0, fmt.Errorf("%w: the policies of datacenter %s have not been replicated yet",
+				ErrUnresolved, g.Primary)
 		case err != nil:
 			return g.resolveUnreplicated(ctx, secret)
 		case !id.Token.Local && !g.CachePolicy.Accepts(g.replicaAge()) && g.Replication().LastSuccess.IsZero():

@@ -38,7 +38,10 @@ const ttl = 30 * time.Second
 func withClientGuard(t *testing.T, down acl.DownPolicy, allow bool, f func(s *fakeServer, accessOf func(secret string) string)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := new(fakeServer)
-		g := New(Config{Node: "n1", AllowByDefault: allow, CachePolicy: acl.CachePolicy{TTL: ttl, Down: down}, Tokens: new(Tokens), Send: s.send, Now: time.Now})
+		g := New(Config{
+			Node: "n1", AllowByDefault: allow, CachePolicy: acl.CachePolicy{TTL: ttl, Down: down},
+			Tokens: new(Tokens), Send: s.send, Now: time.Now,
+		})
 		g.Tokens.Set(Recovery, "rescue")
 		f(s, func(secret string) string {
 			switch caller, err := g.LocalCaller(t.Context(), Credential{Secret: secret}); {
@@ -63,7 +66,8 @@ func TestDownPolicyAppliesAfterTTL(t *testing.T) {
 		allow bool
 		want  string // access of a known token, an unknown token and the recovery token
 	}{
-		{acl.DownExtend, false, "[read unresolved nothing]"}, {acl.DownExtend, true, "[read write nothing]"}, {acl.DownAsync, false, "[read unresolved nothing]"},
+		{acl.DownExtend, false, "[read unresolved nothing]"}, {acl.DownExtend, true, "[read write nothing]"},
+		{acl.DownAsync, false, "[read unresolved nothing]"},
 		{acl.DownDeny, true, "[unresolved unresolved nothing]"}, {acl.DownAllow, false, "[read write nothing]"},
 	} {
 		withClientGuard(t, c.down, c.allow, func(s *fakeServer, accessOf func(string) string) {
@@ -133,7 +137,8 @@ func TestCredentialSourcePrecedence(t *testing.T) {
 func TestUserCannotSetTokenOrigin(t *testing.T) {
 	var got Credential
 	h := new(Tokens).WithDefaultToken(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got = CredentialOf(r) }))
-	if h.ServeHTTP(nil, Credential{"own", "acl.tokens.default"}.ApplyTo(httptest.NewRequest("GET", "/", nil))); got != (Credential{Secret: "own"}) {
+	if h.ServeHTTP(nil,
+		Credential{"own", "acl.tokens.default"}.ApplyTo(httptest.NewRequest("GET", "/", nil))); got != (Credential{Secret: "own"}) {
 		t.Errorf("credential = %v, want no origin", got)
 	}
 }

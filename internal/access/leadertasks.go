@@ -85,7 +85,8 @@ func (g *Guard) Write(ctx context.Context, c acl.Command) (acl.Row, error) {
 // so again whenever a restore or a bootstrap reset has changed that token.
 func (g *Guard) SetUp(ctx context.Context) error {
 	secret := g.Tokens.For(InitialManagement).Secret
-	if g.setUpAccessor.Load() == g.Store.View().ACL.First || g.IsSecondary() || secret == "" && g.SaveBootstrapToken == nil {
+	if g.setUpAccessor.Load() == g.Store.View().ACL.First || g.IsSecondary() ||
+		secret == "" && g.SaveBootstrapToken == nil {
 		return nil
 	}
 	missing := func(s *acl.State) bool {
@@ -103,7 +104,8 @@ func (g *Guard) SetUp(ctx context.Context) error {
 			t.SecretID = g.Rand.UUID()
 		}
 		_, err := g.bootstrap(ctx, t, s.Bootstrap)
-		if err = errors.Join(err, g.CatchUp(ctx)); missing(g.Store.View().ACL) { // otherwise another server created it first
+		if err = errors.Join(err, g.CatchUp(ctx)); missing(g.Store.View().ACL) {
+			// otherwise another server created it first
 			return fmt.Errorf("create the initial management token: %w", err)
 		}
 	}
@@ -143,7 +145,8 @@ func (g *Guard) Bootstrap(ctx context.Context, t *acl.Token) (acl.Row, error) {
 // bootstrap. A promoted secondary that never replicated has no index of its own, but it
 // was protected by the primary's tokens and may have local tokens.
 func (g *Guard) resetIndex(s *acl.State) uint64 {
-	if s.ResetIndex() == 0 && (g.Dir.Has(datadir.ACLSecondary) || len(acl.All[*acl.Token](s, nil)) > 1) { // one is the anonymous token
+	if s.ResetIndex() == 0 && (g.Dir.Has(datadir.ACLSecondary) || len(acl.All[*acl.Token](s, nil)) > 1) {
+		// one is the anonymous token
 		return 1
 	}
 	return s.ResetIndex()

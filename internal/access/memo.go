@@ -47,7 +47,8 @@ func (m *memo) resolve(s *acl.State, secret, datacenter string, now time.Time, w
 	}
 	slot := &t.slots[maphash.String(t.seed, secret)%cmp.Or(m.size, memoSlots)]
 	e := slot.Load()
-	if e != nil && subtle.ConstantTimeCompare(e.secret, []byte(secret)) == 1 && e.datacenter == datacenter && !e.identity.Token.Expired(now) {
+	if e != nil && subtle.ConstantTimeCompare(e.secret, []byte(secret)) == 1 &&
+		e.datacenter == datacenter && !e.identity.Token.Expired(now) {
 		return e.identity, nil
 	}
 	id, err := s.Resolve(secret, datacenter, now, nil)

@@ -15,9 +15,14 @@ func TestMemoAgreesWithResolve(t *testing.T) {
 	const policyID, accessor = "11111111-0000-0000-0000-000000000001", "22222222-0000-0000-0000-000000000001"
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	policy := func(access string) *acl.Policy {
-		return &acl.Policy{ID: policyID, Name: "p", Rules: fmt.Sprintf(`key_prefix "" { policy = %q }`, access), Datacenters: []string{"dc1"}}
+		return &acl.Policy{
+			ID: policyID, Name: "p", Rules: fmt.Sprintf(`key_prefix "" { policy = %q }`, access), Datacenters: []string{"dc1"},
+		}
 	}
-	token := &acl.Token{AccessorID: accessor, SecretID: "secret", ExpirationTime: now.Add(time.Hour), Grants: acl.Grants{Policies: []acl.Link{{ID: policyID}}}}
+	token := &acl.Token{
+		AccessorID: accessor, SecretID: "secret", ExpirationTime: now.Add(time.Hour),
+		Grants: acl.Grants{Policies: []acl.Link{{ID: policyID}}},
+	}
 	var m memo
 	s := acl.New()
 	check := func(secret, datacenter string, at time.Time) {

@@ -74,7 +74,8 @@ func (g *Guard) resolveRemote(ctx context.Context, secret string) (acl.Identity,
 		if !usable || age > g.CachePolicy.TTL && !skipWait {
 			switch result, err := l.wait(ctx, usable); {
 			case err == nil && !g.CachePolicy.Accepts(result.Age):
-				return acl.Identity{}, 0, fmt.Errorf("%w: the server's ACL data is older than acl.token_ttl", ErrUnresolved)
+				return acl.Identity{}, 0, fmt.Errorf("%w: the server's ACL data is older than acl.token_ttl",
+					ErrUnresolved)
 			case err == nil:
 				id, age = result.Identity, result.Age
 			case errors.Is(err, acl.ErrNotFound), errors.Is(err, state.ErrBusy) && !usable, ctx.Err() != nil:
@@ -250,5 +251,6 @@ func (g *Guard) serveResolve(r *http.Request) (resolveResponse, error) {
 // NotPrimaryError returns the error for a request that wrongly treats this datacenter as the
 // primary.
 func (g *Guard) NotPrimaryError() error {
-	return fmt.Errorf("datacenter %s is configured with %s as the primary: set the same primary_datacenter on all agents", g.Datacenter, g.Primary)
+	return fmt.Errorf("datacenter %s is configured with %s as the primary: set the same primary_datacenter on all agents",
+		g.Datacenter, g.Primary)
 }

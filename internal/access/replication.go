@@ -48,9 +48,11 @@ func (g *Guard) Replication() ReplicationStatus {
 	defer g.replicator.mu.Unlock()
 	index := g.Store.View().ACL.Copy.Index
 	s := ReplicationStatus{
-		Enabled: true, Running: g.Tokens.For(Replication).Secret != "", SourceDatacenter: g.Primary, ReplicationType: "policies",
+		Enabled: true, Running: g.Tokens.For(Replication).Secret != "",
+		SourceDatacenter: g.Primary, ReplicationType: "policies",
 		ReplicatedIndex: index, ReplicatedRoleIndex: index,
-		LastSuccess: g.replicator.lastSuccess, LastError: g.replicator.lastFailure, LastErrorMessage: g.replicator.lastErr,
+		LastSuccess: g.replicator.lastSuccess, LastError: g.replicator.lastFailure,
+		LastErrorMessage: g.replicator.lastErr,
 	}
 	if g.ReplicateTokens {
 		s.ReplicationType, s.ReplicatedTokenIndex = "tokens", index
@@ -92,7 +94,8 @@ func (g *Guard) replicate(ctx context.Context) {
 				if errors.Is(err, errPrimaryRebuilt) {
 					level = slog.LevelError
 				}
-				g.Log.Log(ctx, level, "acl: cannot replicate from the primary datacenter", "datacenter", g.Primary, "error", err)
+				g.Log.Log(ctx, level, "acl: cannot replicate from the primary datacenter",
+					"datacenter", g.Primary, "error", err)
 			}
 			r.lastFailure, r.lastErr = g.Now(), err.Error()
 		}
@@ -113,7 +116,8 @@ func (g *Guard) checkLoss(s *acl.State, e acl.Export) error {
 		return fmt.Errorf("%w: it lacks %d of the %d tokens, policies and roles that were replicated from it. "+
 			"To keep them, run 'praetor snapshot save' in %s and 'praetor snapshot restore' in %s. "+
 			"To delete them, write %d into the file %s in the data directory of %s",
-			errPrimaryRebuilt, loss.Deleted, loss.Deleted+loss.Remaining, g.Datacenter, g.Primary, s.Copy.Index, datadir.ReplicationReset, g.Node)
+			errPrimaryRebuilt, loss.Deleted, loss.Deleted+loss.Remaining, g.Datacenter,
+			g.Primary, s.Copy.Index, datadir.ReplicationReset, g.Node)
 	}
 	if loss.Deleted > loss.Remaining {
 		g.Log.Warn("acl: replication is deleting most tokens, policies and roles, because the primary datacenter does not have them",
@@ -140,7 +144,8 @@ func (g *Guard) replicateOnce(ctx context.Context) (upToDate bool, err error) {
 		localCopy.Index = 0
 	}
 	var e acl.Export
-	if err := g.get(ctx, fmt.Sprintf("%s?index=%d&wait=%dms&tokens=%t&rows=%t", pathExport, localCopy.Index, wait.Milliseconds(), g.ReplicateTokens, leading), token, &e); err != nil {
+	if err := g.get(ctx, fmt.Sprintf("%s?index=%d&wait=%dms&tokens=%t&rows=%t",
+		pathExport, localCopy.Index, wait.Milliseconds(), g.ReplicateTokens, leading), token, &e); err != nil {
 		return false, err
 	}
 	if e.Copy == localCopy {

@@ -33,11 +33,13 @@ func (s *singleServer) Write(_ context.Context, cmd []byte) (res state.Result, e
 func newSecondary(t *testing.T) (g *Guard, rebuild func(secret string)) {
 	var primary *acl.State
 	rebuild = func(secret string) {
-		primary, _, _ = acl.New().Apply(uint64(len(secret)), acl.Put(acl.OpBootstrap, acl.NewManagementToken("id-"+secret, secret, "", time.Time{})))
+		primary, _, _ = acl.New().Apply(uint64(len(secret)),
+			acl.Put(acl.OpBootstrap, acl.NewManagementToken("id-"+secret, secret, "", time.Time{})))
 	}
 	rebuild("old")
 	g = New(Config{
-		Datacenter: "dc2", Primary: "dc1", ReplicateTokens: true, Tokens: new(Tokens), Dir: datadir.New(t.TempDir(), datadir.Options{}), Now: time.Now,
+		Datacenter: "dc2", Primary: "dc1", ReplicateTokens: true, Tokens: new(Tokens),
+		Dir: datadir.New(t.TempDir(), datadir.Options{}), Now: time.Now,
 		Store: &singleServer{state.NewMachine().View}, IsLeader: func() bool { return true }, Log: slog.New(slog.DiscardHandler),
 		Send: func(*http.Request) (*http.Response, error) {
 			w := httptest.NewRecorder()

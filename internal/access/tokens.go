@@ -19,19 +19,22 @@ type Purpose string
 
 // The purposes.
 const (
-	Default             Purpose = "default"                          // requests without a token; fallback for the next three
-	Agent               Purpose = "agent"                            // registering the agent's node in the catalog
-	DNS                 Purpose = "dns"                              // DNS queries
-	ServiceRegistration Purpose = "config_file_service_registration" // registering services and checks from config files
-	Recovery            Purpose = "agent_recovery"                   // using the agent's own endpoints without a server
-	Replication         Purpose = "replication"                      // replicating from the primary datacenter
-	InitialManagement   Purpose = "initial_management"               // created at bootstrap with all permissions
+	// requests without a token; fallback for the next three
+	Default Purpose = "default"
+	Agent   Purpose = "agent" // registering the agent's node in the catalog
+	DNS     Purpose = "dns"   // DNS queries
+	// registering services and checks from config files
+	ServiceRegistration Purpose = "config_file_service_registration"
+	Recovery            Purpose = "agent_recovery"     // using the agent's own endpoints without a server
+	Replication         Purpose = "replication"        // replicating from the primary datacenter
+	InitialManagement   Purpose = "initial_management" // created at bootstrap with all permissions
 )
 
 // PurposeByName maps each token name accepted by the HTTP API, including aliases, to its
 // purpose.
 var PurposeByName = map[string]Purpose{
-	"default": Default, "acl_token": Default, "agent": Agent, "acl_agent_token": Agent, "dns": DNS, string(ServiceRegistration): ServiceRegistration,
+	"default": Default, "acl_token": Default, "agent": Agent, "acl_agent_token": Agent,
+	"dns": DNS, string(ServiceRegistration): ServiceRegistration,
 	"agent_recovery": Recovery, "agent_master": Recovery, "acl_agent_master_token": Recovery,
 	"replication": Replication, "acl_replication_token": Replication,
 }

@@ -57,12 +57,14 @@ func (c *Caller) Require(requests ...Request) error {
 func (c *Caller) deniedError(q Request, d Decision) error {
 	switch {
 	case c.Token == nil:
-		return fmt.Errorf("%w: no server is available to resolve this token, and acl.down_policy does not grant %v", ErrDenied, q)
+		return fmt.Errorf("%w: no server is available to resolve this token, and acl.down_policy does not grant %v",
+			ErrDenied, q)
 	case c.IsAnonymous(): // programs compare this text with Consul's
 		return fmt.Errorf("%w: anonymous token lacks permission %v. %s", ErrDenied, q,
 			"The anonymous token is used implicitly when a request does not specify a token.")
 	}
-	return WithOrigin(fmt.Errorf("%w: token with AccessorID '%s' lacks permission %v: %s", ErrDenied, c.Token.AccessorID, q, d.Reason()), c.Origin)
+	return WithOrigin(fmt.Errorf("%w: token with AccessorID '%s' lacks permission %v: %s",
+		ErrDenied, c.Token.AccessorID, q, d.Reason()), c.Origin)
 }
 
 // WithOrigin annotates err with the setting that supplied the token, if any.

@@ -30,8 +30,9 @@ type Command struct {
 	Op     Op
 	Put    []Object `json:",omitempty"`
 	Delete []Ref    `json:",omitempty"`
-	After  uint64   `json:",omitempty"` // expected index of the last OpBootstrap or OpCopy; a mismatch fails the command
-	Copy   Copy     `json:",omitzero"`
+	// expected index of the last OpBootstrap or OpCopy; a mismatch fails the command
+	After uint64 `json:",omitempty"`
+	Copy  Copy   `json:",omitzero"`
 }
 
 const commandVersion = 1

@@ -167,7 +167,8 @@ func WildcardWarnings(text string) (warnings []string) {
 	}
 	for _, r := range s.rules {
 		if strings.Contains(r.Name, "*") {
-			warnings = append(warnings, fmt.Sprintf("* is not a wildcard in the rule %v; to match many names, use %s_prefix without it", r, r.Resource))
+			warnings = append(warnings, fmt.Sprintf(
+				"* is not a wildcard in the rule %v; to match many names, use %s_prefix without it", r, r.Resource))
 		}
 	}
 	return warnings

@@ -89,7 +89,8 @@ func TestDecideMatchesOracle(t *testing.T) {
 			}
 			wantTree := true // every key under the prefix is writable
 			for _, key := range names {
-				wantTree = wantTree && (!strings.HasPrefix(key, name) || oracleDecide(all, allow, key, Write) && oracleDecide(all, allow, key+"z", Write))
+				wantTree = wantTree &&
+					(!strings.HasPrefix(key, name) || oracleDecide(all, allow, key, Write) && oracleDecide(all, allow, key+"z", Write))
 			}
 			if got := Decide(sets, allow, DeleteTree(name)); got.Allow != wantTree {
 				t.Fatalf("Decide(DeleteTree(%q)) with %v disagrees with the oracle: %v", name, all, got.Reason())

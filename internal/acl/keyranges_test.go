@@ -18,7 +18,8 @@ func TestMayReadKeysFromHoldsForWholeRange(t *testing.T) {
 		for range 1 + rng.IntN(3) {
 			text := ""
 			for range rng.IntN(4) {
-				text += fmt.Sprintf("%s %q { policy = %q }\n", []string{"key", "key_prefix"}[rng.IntN(2)], keys[rng.IntN(40)], accessNames[rng.IntN(2)])
+				text += fmt.Sprintf("%s %q { policy = %q }\n",
+					[]string{"key", "key_prefix"}[rng.IntN(2)], keys[rng.IntN(40)], accessNames[rng.IntN(2)])
 			}
 			s, err := Parse("test", text)
 			if err != nil {

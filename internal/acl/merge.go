@@ -64,7 +64,9 @@ func (s *State) keepReasons(saved *State, target RestoreTarget) (reasons [numSco
 // Merge restores a backup at index, and returns the state that replaces s. saved is the
 // state in the backup. Merge calls note for each row that ends up different from the
 // backup. The result never allows a second bootstrap.
-func (s *State) Merge(index uint64, saved *State, target RestoreTarget, note func(name, what string)) (*State, Notifier) {
+func (s *State) Merge(
+	index uint64, saved *State, target RestoreTarget, note func(name, what string),
+) (*State, Notifier) {
 	if s == nil {
 		s = New()
 	}

@@ -31,11 +31,14 @@ func TestMergeChoosesSourceOfEachRow(t *testing.T) {
 		"secondary backup in a primary":      {rebuilt, dc2, renamed, "new-root root s", "id-dc2: ACL token left out"},
 		"same bootstrap secret in both":      {sameRoot, dc2, renamed, "root s", "id-dc2: ACL token left out"},
 		"target without access control":      {New(), dc2, renamed, "root s", "id-dc2: ACL token left out"},
-		"without token replication":          {rebuilt, newSecondaryState(t, old, false, "dc2"), renamed, "new-root", "has no global tokens"},
-		"promoted secondary":                 {dc2, dc2, RestoreTarget{}, "dc2 root s", ""},
-		"own backup in a secondary":          {newSecondaryState(t, revoked, true, "later"), dc2, RestoreTarget{Secondary: true}, "dc2 root", "t: ACL token left out"},
-		"rebuilt secondary":                  {New(), dc2, RestoreTarget{Secondary: true}, "dc2 root s", ""},
-		"primary backup in a secondary":      {newSecondaryState(t, revoked, true, "dc2"), old, RestoreTarget{Secondary: true, Renamed: true}, "dc2 root", "ci: ACL auth method left out"},
+		"without token replication": {rebuilt, newSecondaryState(t, old, false, "dc2"), renamed,
+			"new-root", "has no global tokens"},
+		"promoted secondary": {dc2, dc2, RestoreTarget{}, "dc2 root s", ""},
+		"own backup in a secondary": {newSecondaryState(t, revoked, true, "later"), dc2, RestoreTarget{Secondary: true},
+			"dc2 root", "t: ACL token left out"},
+		"rebuilt secondary": {New(), dc2, RestoreTarget{Secondary: true}, "dc2 root s", ""},
+		"primary backup in a secondary": {newSecondaryState(t, revoked, true, "dc2"), old,
+			RestoreTarget{Secondary: true, Renamed: true}, "dc2 root", "ci: ACL auth method left out"},
 	} {
 		var report string
 		s, _ := c.current.Merge(1000, c.saved, c.target, func(name, what string) { report += name + ": " + what + "\n" })
@@ -51,7 +54,8 @@ func TestMergeChoosesSourceOfEachRow(t *testing.T) {
 		if !strings.Contains(report, c.note) || c.note == "" && report != "" {
 			t.Errorf("%s: want %q in the report:\n%s", name, c.note, report)
 		}
-		if s.ResetIndex() == 0 || s.isReplica() != c.target.Secondary || GetByName[*Role](s, "app", nil) == nil || s.First != "" && Get[*Token](s, s.First, nil) == nil {
+		if s.ResetIndex() == 0 || s.isReplica() != c.target.Secondary || GetByName[*Role](s, "app", nil) == nil ||
+			s.First != "" && Get[*Token](s, s.First, nil) == nil {
 			t.Errorf("%s: merged state is inconsistent: %s", name, encodeState(t, s))
 		}
 	}

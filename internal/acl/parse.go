@@ -30,7 +30,8 @@ func Parse(from, text string) (*Ruleset, error) {
 	if e, ok := errors.AsType[*hcl.Error](err); ok {
 		before := text[:min(e.Offset, len(text))]
 		column := utf8.RuneCountInString(before[strings.LastIndexByte(before, '\n')+1:]) + 1
-		return nil, fmt.Errorf("Failed to parse ACL rules: line %d, column %d: %w", strings.Count(before, "\n")+1, column, err)
+		return nil, fmt.Errorf("Failed to parse ACL rules: line %d, column %d: %w",
+			strings.Count(before, "\n")+1, column, err)
 	}
 	s.keyBounds = keyBounds(s.rules)
 	return s, err
@@ -61,7 +62,8 @@ func (s *Ruleset) parseRules(m hcl.Member) error {
 	r := Resource(word)
 	switch {
 	case word == "namespace" || word == "partition": // ignored, as in Consul's community edition
-		s.Ignored = append(s.Ignored, fmt.Sprintf("the rules in %s blocks have no effect, not even those that deny", word))
+		s.Ignored = append(s.Ignored,
+			fmt.Sprintf("the rules in %s blocks have no effect, not even those that deny", word))
 		return nil
 	case slices.Contains(resources, r) && !r.takesName() && !prefix && m.Value.Kind == hcl.String && m.Value.Text == "":
 		s.Ignored = append(s.Ignored, fmt.Sprintf("the empty rule for %s has no effect", r))
@@ -88,7 +90,8 @@ func (s *Ruleset) parseBlock(l Label, block hcl.Member) error {
 		return hcl.ErrorAt(m.Offset, "unknown key %.40q: expected policy", m.Key)
 	})
 	if err == nil && !found {
-		return hcl.ErrorAt(block.Offset, `the rule for %s %.100q has no policy: add policy = "read"`, l.Resource, l.Name)
+		return hcl.ErrorAt(block.Offset, `the rule for %s %.100q has no policy: add policy = "read"`,
+			l.Resource, l.Name)
 	}
 	return err
 }
@@ -96,7 +99,8 @@ func (s *Ruleset) parseBlock(l Label, block hcl.Member) error {
 func (s *Ruleset) parseLevel(l Label, v *hcl.Value) error {
 	level := slices.Index(accessNames, strings.ToLower(v.Text))
 	if level < 0 || Access(level) == List && l.Resource != Key {
-		return hcl.ErrorAt(v.Offset, `invalid %s policy: expected "read", "write", "deny" or, for keys, "list"; found %v`, l.Resource, v)
+		return hcl.ErrorAt(v.Offset,
+			`invalid %s policy: expected "read", "write", "deny" or, for keys, "list"; found %v`, l.Resource, v)
 	}
 	s.add(l, Access(level))
 	return nil

@@ -31,7 +31,8 @@ func (s *State) Resolve(secret, datacenter string, now time.Time, w *radix.Waite
 	t := s.TokenBySecret(secret, w)
 	switch {
 	case t == nil && s.Bootstrap == 0 && s.Copy.Index == 0:
-		return Identity{}, fmt.Errorf("ACL system must be bootstrapped before making any requests that require authorization: %w", ErrNotFound)
+		return Identity{}, fmt.Errorf("ACL system must be bootstrapped before making any requests that require authorization: %w",
+			ErrNotFound)
 	case t == nil || t.Expired(now):
 		return Identity{}, ErrNotFound
 	}
@@ -84,7 +85,9 @@ func (s *State) ShadowWarningsFor(ref Ref, datacenter string) (warnings []string
 				tokens = append(tokens, s.TokensUsing(UsesRole, role.ID, nil)...)
 			}
 		}
-		tokens = slices.DeleteFunc(tokens, func(t *Token) bool { return !slices.Contains(s.RulesOf(t, datacenter, nil), r.parsed) })
+		tokens = slices.DeleteFunc(tokens, func(t *Token) bool {
+			return !slices.Contains(s.RulesOf(t, datacenter, nil), r.parsed)
+		})
 	}
 	for _, t := range tokens[:min(len(tokens), maxTokensExamined)] {
 		warnings = append(warnings, ShadowWarnings(s.RulesOf(t, datacenter, nil))...)

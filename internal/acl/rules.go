@@ -28,7 +28,9 @@ const (
 
 // resources lists every resource that a rule may name. The last three belong to
 // Consul's service mesh. They are accepted in policies from Consul, but never checked.
-var resources = []Resource{ACL, Agent, Event, Key, Keyring, Node, Operator, Query, Service, Session, "identity", "mesh", "peering"}
+var resources = []Resource{
+	ACL, Agent, Event, Key, Keyring, Node, Operator, Query, Service, Session, "identity", "mesh", "peering",
+}
 
 // takesName reports whether rules for r take a name.
 func (r Resource) takesName() bool {

@@ -16,7 +16,8 @@ func TestShadowWarningsMatchPairwiseComparison(t *testing.T) {
 		for i := range sets {
 			text := ""
 			for range rng.IntN(4) {
-				text += formatRule([]string{"key", "key_prefix"}[rng.IntN(2)], "abc"[:rng.IntN(4)], []Access{Deny, Read, Write}[rng.IntN(3)])
+				text += formatRule([]string{"key", "key_prefix"}[rng.IntN(2)], "abc"[:rng.IntN(4)],
+					[]Access{Deny, Read, Write}[rng.IntN(3)])
 			}
 			sets[i], _ = Parse(fmt.Sprint("set ", i), text)
 		}

@@ -66,8 +66,14 @@ type Header struct {
 // builtIns are the rows in every new State.
 var builtIns = func() []Row {
 	rows := []Row{
-		&Policy{ID: ManagementID, Name: "global-management", Description: "May read and write everything", Rules: RulesForAllResources(Write)},
-		&Policy{ID: ReadOnlyID, Name: "builtin/global-read-only", Description: "May read everything but the secrets of tokens", Rules: RulesForAllResources(Read)},
+		&Policy{
+			ID: ManagementID, Name: "global-management", Description: "May read and write everything",
+			Rules: RulesForAllResources(Write),
+		},
+		&Policy{
+			ID: ReadOnlyID, Name: "builtin/global-read-only",
+			Description: "May read everything but the secrets of tokens", Rules: RulesForAllResources(Read),
+		},
 		&Token{AccessorID: AnonymousID, SecretID: anonymousSecret, Description: "Anonymous Token"},
 	}
 	for _, r := range rows {

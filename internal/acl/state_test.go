@@ -38,7 +38,9 @@ func exampleState(t testing.TB) *State {
 	return mustApply(t, New(),
 		Put(OpBootstrap, NewManagementToken("m", "root", "", noon)),
 		Put(OpCreate, &Policy{ID: "p", Name: "keys", Rules: ruleForAll(Key, Write), Datacenters: []string{"dc1"}}),
-		Put(OpCreate, &Role{ID: "r", Name: "app", Grants: Grants{Policies: []Link{{Name: "keys"}}, NodeIdentities: []NodeIdentity{{"n1", "dc2"}}}}),
+		Put(OpCreate, &Role{
+			ID: "r", Name: "app", Grants: Grants{Policies: []Link{{Name: "keys"}}, NodeIdentities: []NodeIdentity{{"n1", "dc2"}}},
+		}),
 		Put(OpCreate, &Token{AccessorID: "t", SecretID: "s", Roles: []Link{{ID: "r"}}, ExpirationTime: noon.Add(time.Hour)}),
 		Put(OpCreate, &AuthMethod{Name: "ci", Type: "jwt"}),
 		Put(OpCreate, &BindingRule{ID: "b", AuthMethod: "ci"}),
@@ -54,7 +56,10 @@ func encodeState(t testing.TB, s *State) []byte {
 }
 
 func TestTokensUsingFollowsUpdates(t *testing.T) {
-	token := &Token{AccessorID: "u", SecretID: "u-secret", Grants: Grants{Policies: []Link{{Name: "keys"}}, ServiceIdentities: []ServiceIdentity{{ServiceName: "web"}}}}
+	token := &Token{
+		AccessorID: "u", SecretID: "u-secret",
+		Grants: Grants{Policies: []Link{{Name: "keys"}}, ServiceIdentities: []ServiceIdentity{{ServiceName: "web"}}},
+	}
 	s := mustApply(t, exampleState(t), Put(OpCreate, token))
 	check := func(want string) {
 		t.Helper()
@@ -112,7 +117,8 @@ func TestTokenExpiresAtExpirationTime(t *testing.T) {
 	if _, err := s.Resolve("s", "dc1", expiry, nil); !errors.Is(err, ErrNotFound) {
 		t.Errorf("Resolve at the expiration time = %v, want ErrNotFound", err)
 	}
-	if s = mustApply(t, s, Command{Op: OpDelete, Delete: s.ExpiredTokens(expiry)}); s.TokenBySecret("s", nil) != nil || s.ExpiredTokens(expiry) != nil {
+	if s = mustApply(t, s, Command{Op: OpDelete, Delete: s.ExpiredTokens(expiry)}); s.TokenBySecret("s", nil) != nil ||
+		s.ExpiredTokens(expiry) != nil {
 		t.Error("expired token was not deleted")
 	}
 }
@@ -151,11 +157,14 @@ func TestCopyIsUsableOnlyWhenComplete(t *testing.T) {
 	if replicate(); secondary.TokenBySecret("s", nil) == nil || secondary.TokenBySecret("local", nil) != nil {
 		t.Error("want the global token replicated and the local token not replicated")
 	}
-	primary = mustApply(t, primary, Command{Op: OpDelete, Delete: []Ref{{"token", "t"}, {"policy", "p"}}}, Put(OpCreate, &Policy{ID: "q", Name: "keys"}))
+	primary = mustApply(t, primary, Command{Op: OpDelete, Delete: []Ref{{"token", "t"}, {"policy", "p"}}},
+		Put(OpCreate, &Policy{ID: "q", Name: "keys"}))
 	for i := range 3 {
-		primary = mustApply(t, primary, Put(OpCreate, &Policy{ID: fmt.Sprint(i), Name: fmt.Sprint(i), Description: strings.Repeat("x", MaxRowSize/2)}))
+		primary = mustApply(t, primary,
+			Put(OpCreate, &Policy{ID: fmt.Sprint(i), Name: fmt.Sprint(i), Description: strings.Repeat("x", MaxRowSize/2)}))
 	}
-	if steps := replicate(); steps != 2 || secondary.TokenBySecret("s", nil) != nil || secondary.TokenBySecret("here", nil) == nil || GetByName[*Policy](secondary, "keys", nil).ID != "q" {
+	if steps := replicate(); steps != 2 || secondary.TokenBySecret("s", nil) != nil || secondary.TokenBySecret("here", nil) == nil ||
+		GetByName[*Policy](secondary, "keys", nil).ID != "q" {
 		t.Errorf("replication took %d steps, want 2 and a matching copy", steps)
 	}
 	primary = mustApply(t, primary, Put(OpUpdate, &Policy{ID: "Q", Name: "keys"}), Put(OpUpdate, &Role{ID: "R", Name: "app"}))

@@ -31,17 +31,21 @@ func ruleForAll(r Resource, a Access) string { return formatRule(string(r)+"_pre
 
 // Templates lists all templates, sorted by name.
 var Templates = []Template{
-	{"builtin/api-gateway", nameSchema, "mesh = \"read\"\n" + ruleForAll(Node, Read) + ruleForAll(Service, Read) + formatRule("service", nameVariable, Write),
+	{"builtin/api-gateway", nameSchema, "mesh = \"read\"\n" + ruleForAll(Node, Read) + ruleForAll(Service, Read) +
+		formatRule("service", nameVariable, Write),
 		"Allows registering a gateway and discovering all services."},
 	{"builtin/dns", "", ruleForAll(Node, Read) + ruleForAll(Service, Read) + ruleForAll(Query, Read),
 		"Allows DNS queries for all nodes, services and prepared queries."},
 	{nodeTemplate, nameSchema, formatRule("node", nameVariable, Write) + ruleForAll(Service, Read),
 		"Allows an agent to register its node in the catalog."},
-	{"builtin/nomad-client", "", ruleForAll(Agent, Read) + ruleForAll(Node, Read) + ruleForAll(Service, Write) + ruleForAll(Key, Read),
+	{"builtin/nomad-client", "",
+		ruleForAll(Agent, Read) + ruleForAll(Node, Read) + ruleForAll(Service, Write) + ruleForAll(Key, Read),
 		"Grants the permissions that a Nomad client needs."},
-	{"builtin/nomad-server", "", "acl = \"write\"\n" + ruleForAll(Agent, Read) + ruleForAll(Node, Read) + ruleForAll(Service, Write),
+	{"builtin/nomad-server", "",
+		"acl = \"write\"\n" + ruleForAll(Agent, Read) + ruleForAll(Node, Read) + ruleForAll(Service, Write),
 		"Grants the permissions that a Nomad server needs."},
-	{serviceTemplate, nameSchema, formatRule("service", nameVariable, Write) + formatRule("service", nameVariable+"-sidecar-proxy", Write) + ruleForAll(Service, Read) + ruleForAll(Node, Read),
+	{serviceTemplate, nameSchema, formatRule("service", nameVariable, Write) + formatRule("service",
+		nameVariable+"-sidecar-proxy", Write) + ruleForAll(Service, Read) + ruleForAll(Node, Read),
 		"Allows registering one service and discovering all others."},
 	{"builtin/workload-identity", nameSchema, formatRule("identity", nameVariable, Write),
 		"Used by Consul's service mesh. Grants nothing in Praetor."},
@@ -51,7 +55,8 @@ var Templates = []Template{
 func FindTemplate(name string) (Template, error) {
 	i := slices.IndexFunc(Templates, func(t Template) bool { return t.TemplateName == name })
 	if i < 0 {
-		return Template{}, fmt.Errorf("Invalid templated policy Name: %.100q; run 'praetor acl templated-policy list' to see the valid names", name)
+		return Template{}, fmt.Errorf("Invalid templated policy Name: %.100q; run 'praetor acl templated-policy list' to see the valid names",
+			name)
 	}
 	return Templates[i], nil
 }
@@ -63,7 +68,8 @@ var identityName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9_.-]{0,254}[A-Za-z
 // Render returns the template's rules for a name.
 func (t Template) Render(name string) (string, error) {
 	if t.Schema != "" && !identityName.MatchString(name) {
-		return "", fmt.Errorf("%s has an invalid name %.100q: use letters and digits, with '-', '_' and '.' between them", t.TemplateName, name)
+		return "", fmt.Errorf("%s has an invalid name %.100q: use letters and digits, with '-', '_' and '.' between them",
+			t.TemplateName, name)
 	}
 	return strings.ReplaceAll(t.Template, nameVariable, name), nil
 }

@@ -138,7 +138,8 @@ func (t *Token) validateNew(s *State) error {
 	switch {
 	case isBuiltIn(t.AccessorID) || isBuiltIn(t.SecretID):
 		return fmt.Errorf("Invalid Token: UUIDs with the prefix %q are reserved", reservedPrefix)
-	case s.TokenBySecret(t.SecretID, nil) != nil || Get[*Token](s, t.SecretID, nil) != nil || strings.EqualFold(t.SecretID, t.AccessorID):
+	case s.TokenBySecret(t.SecretID, nil) != nil || Get[*Token](s, t.SecretID, nil) != nil ||
+		strings.EqualFold(t.SecretID, t.AccessorID):
 		return errors.New("Invalid Token: SecretID is already in use")
 	case s.TokenBySecret(t.AccessorID, nil) != nil:
 		return errors.New("Invalid Token: AccessorID is already in use")
@@ -161,6 +162,9 @@ func (t *Token) inherit(old *Token) error {
 	case !t.ExpirationTime.IsZero() && !t.ExpirationTime.Equal(old.ExpirationTime):
 		return fmt.Errorf("Cannot change expiration time of %s", t.AccessorID)
 	}
-	t.SecretID, t.AuthMethod, t.ExpirationTime, t.CreateTime = old.SecretID, old.AuthMethod, old.ExpirationTime, old.CreateTime
+	t.SecretID = old.SecretID
+	t.AuthMethod = old.AuthMethod
+	t.ExpirationTime = old.ExpirationTime
+	t.CreateTime = old.CreateTime
 	return nil
 }

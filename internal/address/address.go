@@ -48,15 +48,16 @@ func OfNode(registered string, tagged map[string]string, wan bool) Set {
 
 // OfService is like OfNode but for a service. It ignores the service's node.
 func OfService(registered string, port int, tagged map[string]catalog.ServiceAddress, wan bool) Set {
-	return selectAddresses(catalog.ServiceAddress{Address: registered, Port: port}, wan, func(tag string) catalog.ServiceAddress {
-		// Agents copy the registered address into the family tags, and some do so even
-		// if the service has a "wan" address. Such a copy must not override the "wan"
-		// address.
-		if a := tagged[tag]; tag == "wan" || a.Address != registered {
-			return a
-		}
-		return catalog.ServiceAddress{}
-	})
+	return selectAddresses(catalog.ServiceAddress{Address: registered, Port: port},
+		wan, func(tag string) catalog.ServiceAddress {
+			// Agents copy the registered address into the family tags, and some do so even
+			// if the service has a "wan" address. Such a copy must not override the "wan"
+			// address.
+			if a := tagged[tag]; tag == "wan" || a.Address != registered {
+				return a
+			}
+			return catalog.ServiceAddress{}
+		})
 }
 
 // OnNode returns the addresses of the service s, filled in from its node. If the

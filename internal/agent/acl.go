@@ -23,8 +23,10 @@ func (a *Agent) buildAccess() error {
 	}
 	guardCfg := access.Config{
 		Node: a.cfg.Node.Name, Datacenter: a.cfg.Node.Datacenter, Primary: c.Primary,
-		AllowByDefault: c.DefaultPolicy == "allow", CachePolicy: acl.CachePolicy{TTL: c.TokenTTL, Down: acl.DownPolicy(c.DownPolicy)},
-		EnforceKeyList: c.KeyListPolicy, ReplicateTokens: c.ReplicateTokens, Tokens: a.tokens, Dir: a.data, Now: time.Now, Log: a.log,
+		AllowByDefault: c.DefaultPolicy == "allow",
+		CachePolicy:    acl.CachePolicy{TTL: c.TokenTTL, Down: acl.DownPolicy(c.DownPolicy)},
+		EnforceKeyList: c.KeyListPolicy, ReplicateTokens: c.ReplicateTokens,
+		Tokens: a.tokens, Dir: a.data, Now: time.Now, Log: a.log,
 		Network: a.opts.Network, Rand: a.opts.Rand, OnlyIfForced: !c.Enabled, Sizes: a.opts.Sizes,
 	}
 	defer func() { a.aclGuard.SetForceDeny(a.enforcer.current.Load().Mode.Has(security.Deny)) }()
@@ -72,7 +74,8 @@ func (a *Agent) loadTokens() error {
 	err := a.tokens.Configure(a.cfg.ACL.Tokens)
 	for purpose, secret := range a.cfg.ACL.Tokens {
 		if secret != "" && a.tokens.For(purpose).Secret != secret {
-			a.log.Warn("acl: a token set through the HTTP API overrides the configured token", "token", purpose, "file", a.data.Path(datadir.Tokens))
+			a.log.Warn("acl: a token set through the HTTP API overrides the configured token",
+				"token", purpose, "file", a.data.Path(datadir.Tokens))
 		}
 	}
 	a.tokens.OnChange = func() { a.services.SyncNow() }
@@ -91,7 +94,8 @@ func (a *Agent) saveBootstrapToken(secret string) error {
 	if err := data.Write(datadir.BootstrapToken, []byte(secret+"\n")); err != nil {
 		return fmt.Errorf("save bootstrap token: %w", err)
 	}
-	a.log.Info("acl: saved the bootstrap token, which has all permissions; use it with CONSUL_HTTP_TOKEN_FILE", "file", data.Path(datadir.BootstrapToken))
+	a.log.Info("acl: saved the bootstrap token, which has all permissions; use it with CONSUL_HTTP_TOKEN_FILE",
+		"file", data.Path(datadir.BootstrapToken))
 	return nil
 }
 

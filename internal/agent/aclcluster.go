@@ -85,11 +85,15 @@ func (g guardedCluster) NodeEntries(ctx context.Context, node string) (localcata
 	case caller.May(acl.Node.Read(node)):
 		services := access.Visible(caller, v.Services, (*acl.Caller).MayReadService)
 		checks := access.Visible(caller, v.Checks, (*acl.Caller).MayReadCheck)
-		return localcatalog.View{Node: v.Node, Services: services, Checks: checks, Partial: len(services) < len(v.Services)}, nil
+		return localcatalog.View{
+			Node: v.Node, Services: services, Checks: checks, Partial: len(services) < len(v.Services),
+		}, nil
 	case mayForceLeave(caller, g.guard.Store.View().Catalog, node):
 		// Reveal only the serfHealth check, which force-leave needs to confirm that the
 		// node has failed.
-		checks := slices.DeleteFunc(slices.Clone(v.Checks), func(c *catalog.Check) bool { return c.CheckID != catalog.SerfHealth })
+		checks := slices.DeleteFunc(slices.Clone(v.Checks), func(c *catalog.Check) bool {
+			return c.CheckID != catalog.SerfHealth
+		})
 		return localcatalog.View{Node: &catalog.Node{Node: node}, Checks: checks}, nil
 	}
 	return localcatalog.View{Partial: true}, nil

@@ -24,7 +24,8 @@ func TestAgentCommandsAreAuthorized(t *testing.T) {
 	}
 	token, _ := state.ACLCommand(acl.Put(acl.OpCreate, &acl.Token{}))
 	for i, cmd := range [][]byte{
-		register("other", nil), register("own", &catalog.Service{Service: "db"}), state.DeregisterCommand(catalog.Deregistration{Node: "other"}),
+		register("other", nil), register("own", &catalog.Service{Service: "db"}),
+		state.DeregisterCommand(catalog.Deregistration{Node: "other"}),
 		token, state.KVCommand(kv.Command{Key: "a"}), server.RemovePeerCommand("id", ""), nil,
 		state.CatalogCommand(catalog.Command{Op: catalog.OpDeleteQuery, QueryID: "q"}),
 	} {

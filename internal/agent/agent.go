@@ -224,18 +224,22 @@ func (a *Agent) spawn(f func()) { a.tasks.Go(f) }
 func (a *Agent) newAPI(ctx context.Context) *api.API {
 	c := api.Config{
 		Datacenter: a.cfg.Node.Datacenter, Agent: agentAPI{a, a.services},
-		MaxWaiting: a.cfg.Limits.BlockingQueries, MaxValue: a.cfg.Limits.KVValueBytes, MaxTxn: max(a.cfg.Limits.TxnBodyBytes, a.cfg.Limits.KVValueBytes),
+		MaxWaiting: a.cfg.Limits.BlockingQueries, MaxValue: a.cfg.Limits.KVValueBytes,
+		MaxTxn:            max(a.cfg.Limits.TxnBodyBytes, a.cfg.Limits.KVValueBytes),
 		SessionTTLMin:     a.cfg.Limits.SessionTTLMin,
 		Rates:             rateLimits(a.cfg.Limits.Rate),
 		DiscoveryMaxStale: a.cfg.HTTP.DiscoveryMaxStale, NoCache: !a.cfg.HTTP.UseCache, Context: ctx,
-		Gossip: a.gossipMembers, Cluster: a.clusterView, Access: a.aclGuard, Jitter: a.opts.Rand.Duration, Seed: a.opts.Rand.Seed,
+		Gossip: a.gossipMembers, Cluster: a.clusterView, Access: a.aclGuard,
+		Jitter: a.opts.Rand.Duration, Seed: a.opts.Rand.Seed,
 	}
 	c.MetricName = a.metricName
 	if !a.cfg.Telemetry.NoHostname {
 		c.MetricsHost, _ = os.Hostname()
 	}
 	if a.server != nil {
-		c.Store, c.Datacenters, c.Elsewhere = refusingStore{a.server.driver, a.aclRefusal}, a.server.federation, a.server.failoverTargets
+		c.Store = refusingStore{a.server.driver, a.aclRefusal}
+		c.Datacenters = a.server.federation
+		c.Elsewhere = a.server.failoverTargets
 		c.AskDatacenter = a.server.federation.Do
 	} else {
 		c.Forward, c.ServersLostAt = a.client.servers.Proxy(), a.client.servers.LostAt
@@ -278,7 +282,8 @@ func (a *Agent) Leave(ctx context.Context) error {
 		var wanLeave sync.WaitGroup
 		wanLeave.Go(func() {
 			if err := a.server.federation.Pool.Leave(ctx); err != nil {
-				a.log.Warn("agent: cannot announce the leave; other datacenters will consider this server failed", "pool", "wan", "error", err)
+				a.log.Warn("agent: cannot announce the leave; other datacenters will consider this server failed",
+					"pool", "wan", "error", err)
 			}
 		})
 		defer wanLeave.Wait()

@@ -53,7 +53,8 @@ func apiMember(m swim.Member) api.Member {
 		tags[agenttags.TagBuild] = build + ":"
 	}
 	return api.Member{
-		Name: m.Name, Addr: m.Addr.Addr().String(), Port: m.Addr.Port(), Tags: tags, Status: telemetry.MemberStatus(m.State),
+		Name: m.Name, Addr: m.Addr.Addr().String(), Port: m.Addr.Port(),
+		Tags: tags, Status: telemetry.MemberStatus(m.State),
 		ProtocolMin: m.Protocols.Min, ProtocolMax: m.Protocols.Max, ProtocolCur: swim.MinProtocol,
 		DelegateMin: 2, DelegateMax: 5, DelegateCur: 4,
 	}
@@ -112,7 +113,9 @@ func (a agentAPI) deregisterUnknownNode(ctx context.Context, name string) error 
 	if err != nil {
 		return err
 	}
-	failed := slices.ContainsFunc(v.Checks, func(c *catalog.Check) bool { return c.CheckID == catalog.SerfHealth && c.Status == catalog.Critical })
+	failed := slices.ContainsFunc(v.Checks, func(c *catalog.Check) bool {
+		return c.CheckID == catalog.SerfHealth && c.Status == catalog.Critical
+	})
 	if v.Node == nil || !failed {
 		if !a.inWAN() && strings.Contains(name, ".") {
 			return api.NotFoundf("no member named %q is known to this agent; to remove a server in another datacenter, use -http-addr to select a server", name)
@@ -120,7 +123,8 @@ func (a agentAPI) deregisterUnknownNode(ctx context.Context, name string) error 
 		return api.NotFoundf("no member named %q is known", name)
 	}
 	a.log.Info("agent: removing node from the catalog after force-leave", "node", v.Node.Node)
-	return services.ResultError(a.cluster.Write(ctx, state.DeregisterCommand(catalog.Deregistration{Node: v.Node.Node})))
+	return services.ResultError(a.cluster.Write(ctx,
+		state.DeregisterCommand(catalog.Deregistration{Node: v.Node.Node})))
 }
 
 // ReloadAndReport implements api.ReloadReporter. It ignores cancellation, so that a

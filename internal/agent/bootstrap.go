@@ -40,7 +40,8 @@ func (a *serverAgent) reportWaiting(ctx context.Context) {
 			a.allowBootstrap()
 			continue
 		}
-		a.log.Warn("agent: this server is not in a cluster yet: " + cmp.Or(a.driver.core.Status().BlockedReason, waitingReason(expect, a.nodeID, members)))
+		a.log.Warn("agent: this server is not in a cluster yet: " +
+			cmp.Or(a.driver.core.Status().BlockedReason, waitingReason(expect, a.nodeID, members)))
 	}
 }
 
@@ -61,7 +62,8 @@ func waitingReason(expect int, selfID string, members []swim.Member) string {
 			continue
 		}
 		if tags.Cluster != 0 && m.ID != selfID {
-			return fmt.Sprintf("waiting for the leader of %s's cluster to add it; if that cluster has permanently lost its quorum, read %s", m.Name, diagnosis.RecoveryDocs)
+			return fmt.Sprintf("waiting for the leader of %s's cluster to add it; if that cluster has permanently lost its quorum, read %s",
+				m.Name, diagnosis.RecoveryDocs)
 		}
 		servers++
 		if tags.Expect != expect && tags.Expect != 0 {
@@ -72,9 +74,12 @@ func waitingReason(expect int, selfID string, members []swim.Member) string {
 	case expect == 0:
 		return "join one with -retry-join=ADDRESS, or bootstrap one with -bootstrap-expect=N"
 	case expect == 1:
-		return fmt.Sprintf("some of its join targets or former servers do not respond, and they may hold the cluster's data; start them, or if this is the first server, restart it without join targets; otherwise it will bootstrap a new, empty cluster %v after startup", soloBootstrapDelay)
+		return fmt.Sprintf("some of its join targets or former servers do not respond, and they may hold the cluster's data; start them, or if this is the first server, restart it without join targets; otherwise it will bootstrap a new, empty cluster %v after startup",
+			soloBootstrapDelay)
 	case mismatched > 0:
-		return fmt.Sprintf("%d of the %d known servers have a -bootstrap-expect value other than %d", mismatched, servers, expect)
+		return fmt.Sprintf("%d of the %d known servers have a -bootstrap-expect value other than %d",
+			mismatched, servers, expect)
 	}
-	return fmt.Sprintf("found %d of the %d servers that -bootstrap-expect requires; start the others with -retry-join pointing at each other", servers, expect)
+	return fmt.Sprintf("found %d of the %d servers that -bootstrap-expect requires; start the others with -retry-join pointing at each other",
+		servers, expect)
 }

@@ -24,7 +24,8 @@ func (a *clientAgent) serveRole(ctx context.Context, _ *listeners) {
 }
 
 func (a *clientAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners) error {
-	a.servers = transport.NewServers(ctx, a.dialer(a.trust.HandshakeLAN), a.cfg.Node.Datacenter, a.cfg.Raft.LeaderWait, a.log)
+	a.servers = transport.NewServers(ctx, a.dialer(a.trust.HandshakeLAN),
+		a.cfg.Node.Datacenter, a.cfg.Raft.LeaderWait, a.log)
 	a.cluster = a.servers
 	if err := a.servers.PersistCluster(a.data); err != nil {
 		return err
@@ -33,7 +34,9 @@ func (a *clientAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners
 	g.Name, g.ID, g.Rand = a.cfg.Node.Name, a.nodeID, a.opts.Rand.NewRand()
 	cluster, _ := a.servers.Servers()
 	g.Tags = a.clientTags(cluster)
-	a.servers.OnUpdate = func(members []swim.Member, old, next *serverlist.List) { a.followServers(ctx, members, old, next) }
+	a.servers.OnUpdate = func(members []swim.Member, old, next *serverlist.List) {
+		a.followServers(ctx, members, old, next)
+	}
 	core, err := swim.New(c.Now(), g)
 	if err != nil {
 		return err

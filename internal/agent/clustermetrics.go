@@ -60,7 +60,8 @@ func (a agentAPI) addForwardingMetrics(m *api.Metrics) {
 	if a.client != nil {
 		sent, failed = a.client.servers.Requests()
 	}
-	m.Counters = append(m.Counters, api.Count("consul.client.rpc", sent, nil), api.Count("consul.client.rpc.failed", failed, nil))
+	m.Counters = append(m.Counters, api.Count("consul.client.rpc", sent, nil),
+		api.Count("consul.client.rpc.failed", failed, nil))
 }
 
 // addPoolMetrics adds the metrics of a gossip pool, including those that Consul's Serf

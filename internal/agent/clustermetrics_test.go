@@ -86,14 +86,16 @@ func TestProfilesServedOnlyWhenEnabled(t *testing.T) {
 	for enabled, want := range map[bool]int{false: 404, true: 200} {
 		for _, path := range []string{"/debug/pprof/", "/debug/pprof/heap", "/debug/pprof/cmdline"} {
 			w := httptest.NewRecorder()
-			withProfiles(func() bool { return enabled }, (&Agent{cfg: new(config.Config)}).authorizeProfile, api).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
+			withProfiles(func() bool { return enabled }, (&Agent{cfg: new(config.Config)}).authorizeProfile, api).ServeHTTP(w,
+				httptest.NewRequest("GET", path, nil))
 			if w.Code != want {
 				t.Errorf("GET %s with enabled=%v = %d, want %d", path, enabled, w.Code, want)
 			}
 		}
 	}
 	w := httptest.NewRecorder()
-	withProfiles(func() bool { return true }, (&Agent{cfg: new(config.Config)}).authorizeProfile, api).ServeHTTP(w, httptest.NewRequest("GET", "/v1/agent/self", nil))
+	withProfiles(func() bool { return true }, (&Agent{cfg: new(config.Config)}).authorizeProfile, api).ServeHTTP(w,
+		httptest.NewRequest("GET", "/v1/agent/self", nil))
 	if w.Code != 404 {
 		t.Errorf("GET /v1/agent/self = %d, want 404 from the wrapped handler", w.Code)
 	}

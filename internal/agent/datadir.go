@@ -20,7 +20,8 @@ func rejectConsulLog(d *datadir.Dir) error {
 	}
 	for _, f := range datadir.ConsulLogs {
 		if _, err := d.Mode(f); err == nil {
-			return fmt.Errorf("data directory: %s is the log of a Consul server, which Praetor cannot read; choose another directory with -data-dir, and migrate the keys with 'consul kv export' and 'praetor kv import'", d.Path(f))
+			return fmt.Errorf("data directory: %s is the log of a Consul server, which Praetor cannot read; choose another directory with -data-dir, and migrate the keys with 'consul kv export' and 'praetor kv import'",
+				d.Path(f))
 		}
 	}
 	return nil

@@ -36,7 +36,8 @@ func TestConcurrentRegisterAndDeregister(t *testing.T) {
 				}
 			})
 			clients.Go(func() {
-				if err := a.services.RegisterService(context.Background(), api.ServiceDefinition{Name: "web", Port: port}, false); err != nil {
+				if err := a.services.RegisterService(context.Background(),
+					api.ServiceDefinition{Name: "web", Port: port}, false); err != nil {
 					t.Errorf("register: %v", err)
 				}
 			})

@@ -39,8 +39,12 @@ type diskCallbacks interface {
 	loadSnapshot(*server.LoadTask, io.ReadCloser)
 }
 
-func newDisk(l *wal.WAL, space diskSpace, m *telemetry.ServerMetrics, callbacks diskCallbacks, onFailure func(error)) *disk {
-	d := &disk{diskCallbacks: callbacks, log: l, onFailure: onFailure, metrics: m, space: space, wake: make(chan struct{}, 1)}
+func newDisk(
+	l *wal.WAL, space diskSpace, m *telemetry.ServerMetrics, callbacks diskCallbacks, onFailure func(error),
+) *disk {
+	d := &disk{
+		diskCallbacks: callbacks, log: l, onFailure: onFailure, metrics: m, space: space, wake: make(chan struct{}, 1),
+	}
 	d.queue = diskqueue.New(l, d)
 	return d
 }

@@ -48,10 +48,12 @@ func (s diskSpace) makeRoom(w *wal.WAL) error {
 		free, _ = s.free()
 	}
 	if free < need {
-		return fmt.Errorf("%w: %d MB are free, and a snapshot needs about %d MB", diskqueue.ErrNoRoom, free>>20, need>>20+1)
+		return fmt.Errorf("%w: %d MB are free, and a snapshot needs about %d MB",
+			diskqueue.ErrNoRoom, free>>20, need>>20+1)
 	}
 	if free < 3*size+logReserveBytes {
-		s.log.Warn("log: disk is almost full; free up space, or the server will stop when it cannot write the log", "free_mb", free>>20, "snapshot_mb", size>>20)
+		s.log.Warn("log: disk is almost full; free up space, or the server will stop when it cannot write the log",
+			"free_mb", free>>20, "snapshot_mb", size>>20)
 	}
 	return nil
 }

@@ -30,7 +30,8 @@ func (a *Agent) dnsConfig(settings config.DNS) dns.Config {
 		Refresh: seconds(settings.SOA.Refresh), Retry: seconds(settings.SOA.Retry),
 		Expire: seconds(settings.SOA.Expire), MinTTL: seconds(settings.SOA.MinTTL),
 	}
-	c.Instances = dns.Instances{OnlyPassing: settings.OnlyPassing, NodeMetaTXT: settings.NodeMetaTXT, MaxAddresses: settings.MaxAddresses,
+	c.Instances = dns.Instances{OnlyPassing: settings.OnlyPassing, NodeMetaTXT: settings.NodeMetaTXT,
+		MaxAddresses: settings.MaxAddresses,
 		TranslateWAN: a.cfg.Addresses.TranslateWAN}
 	c.UDP = dns.UDPLimits{AnswerLimit: settings.UDPLimit, Truncate: settings.Truncate, OfferTCP: settings.OfferTCP}
 	if settings.UDPLimit == 0 {
@@ -86,9 +87,13 @@ func (a *Agent) serveDNS(ls *listeners) {
 // buildLookups creates the source of all DNS lookups.
 func (a *Agent) buildLookups(ctx context.Context) {
 	dc := strings.ToLower(a.cfg.Node.Datacenter)
-	opts := lookup.CacheOptions{Datacenter: dc, Permissions: (&dnsPermissions{Agent: a}).fingerprint, Rand: a.opts.Rand, Log: a.log}
+	opts := lookup.CacheOptions{
+		Datacenter: dc, Permissions: (&dnsPermissions{Agent: a}).fingerprint, Rand: a.opts.Rand, Log: a.log,
+	}
 	if s := a.server; s != nil {
-		s.lookupStore = &lookup.Store{Datacenter: dc, Replica: refusingStore{s.driver, a.aclRefusal}, Guard: a.aclGuard, Others: s.federation}
+		s.lookupStore = &lookup.Store{
+			Datacenter: dc, Replica: refusingStore{s.driver, a.aclRefusal}, Guard: a.aclGuard, Others: s.federation,
+		}
 		opts.Next, opts.HasState = s.lookupStore, true
 	} else {
 		opts.Next = lookup.Client{Datacenter: dc, Servers: a.client.servers}
@@ -111,9 +116,12 @@ func (a *Agent) filterLiveInstances(instances []catalog.Instance) []catalog.Inst
 // is cut off, so it does not discard the last instances.
 func withoutFailedNodes(instances []catalog.Instance, members []swim.Member, self string) []catalog.Instance {
 	live := slices.DeleteFunc(slices.Clone(instances), func(i catalog.Instance) bool {
-		n, found := slices.BinarySearchFunc(members, i.Node.Node, func(m swim.Member, name string) int { return strings.Compare(m.Name, name) })
+		n, found := slices.BinarySearchFunc(members, i.Node.Node, func(m swim.Member, name string) int {
+			return strings.Compare(m.Name, name)
+		})
 		return found && !members[n].State.Live() &&
-			slices.ContainsFunc(i.Checks, func(c *catalog.Check) bool { return c.CheckID == catalog.SerfHealth }) // not an external node
+			// not an external node
+			slices.ContainsFunc(i.Checks, func(c *catalog.Check) bool { return c.CheckID == catalog.SerfHealth })
 	})
 	isLivePeer := func(m swim.Member) bool { return m.State.Live() && m.Name != self }
 	if len(live) == 0 && !slices.ContainsFunc(members, isLivePeer) {

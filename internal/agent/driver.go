@@ -191,12 +191,18 @@ func (d *driver) submitWrite(ctx context.Context, cmd []byte) (server.Response, 
 
 // submitRequest calls submit on the event loop with a new request ID and waits for the
 // core's response.
-func (d *driver) submitRequest(ctx context.Context, submit func(now time.Duration, id server.RequestID)) (server.Response, error) {
+func (d *driver) submitRequest(
+	ctx context.Context, submit func(now time.Duration, id server.RequestID),
+) (server.Response, error) {
 	return d.roundTrip(ctx, d.Post, submit)
 }
 
 // roundTrip implements submitRequest and submitWrite. post queues an event for the loop.
-func (d *driver) roundTrip(ctx context.Context, post func(context.Context, func(time.Duration)) error, submit func(now time.Duration, id server.RequestID)) (server.Response, error) {
+func (d *driver) roundTrip(
+	ctx context.Context, post func(
+		context.Context, func(time.Duration),
+	) error, submit func(now time.Duration, id server.RequestID),
+) (server.Response, error) {
 	if transport.Leaderless(ctx) {
 		return server.Response{}, state.ErrNoLeader
 	}
@@ -222,7 +228,9 @@ func (d *driver) roundTrip(ctx context.Context, post func(context.Context, func(
 // leaveCluster asks the leader to remove this server from the cluster. If that is not
 // possible, the error explains why.
 func (d *driver) leaveCluster(ctx context.Context, timeout time.Duration) error {
-	resp, err := d.submitRequest(ctx, func(now time.Duration, id server.RequestID) { d.core.LeaveCluster(now, id, timeout) })
+	resp, err := d.submitRequest(ctx, func(now time.Duration, id server.RequestID) {
+		d.core.LeaveCluster(now, id, timeout)
+	})
 	return services.ResultError(resp.Result, err)
 }
 

@@ -23,19 +23,23 @@ import (
 func (a *Agent) joinConfig(file datadir.File, port int, targets []string) gossip.Join {
 	return gossip.Join{
 		Targets: targets, Port: port, Dir: a.data, File: file, RequiredPeers: join.RequiredJoins(a.cfg.Server.Enabled),
-		MaxInterval: a.cfg.Join.Interval, MaxAttempts: a.cfg.Join.MaxAttempts, Rejoin: a.cfg.Join.Rejoin, Rand: a.opts.Rand,
+		MaxInterval: a.cfg.Join.Interval, MaxAttempts: a.cfg.Join.MaxAttempts,
+		Rejoin: a.cfg.Join.Rejoin, Rand: a.opts.Rand,
 	}
 }
 
 // newLAN creates the agent's LAN gossip pool.
 func (a *Agent) newLAN(c loop.Clock, core *swim.Pool, port *gossip.Port) *gossip.Pool {
 	events := gossip.Events{OnChange: a.onMembersChanged, OnReturn: a.onRejoined, OnUserEvent: a.onUserEvent}
-	return gossip.NewPool(c, core, port, a.joinConfig(datadir.MembersLAN, a.cfg.Ports.SerfLAN, a.cfg.Join.LAN), events, a.log)
+	return gossip.NewPool(c, core, port,
+		a.joinConfig(datadir.MembersLAN, a.cfg.Ports.SerfLAN, a.cfg.Join.LAN), events, a.log)
 }
 
 // newFederation connects the server to other datacenters. port is nil if the WAN port is
 // disabled.
-func (a *serverAgent) newFederation(ctx context.Context, c loop.Clock, port *gossip.Port) (*federation.Federation, error) {
+func (a *serverAgent) newFederation(
+	ctx context.Context, c loop.Clock, port *gossip.Port,
+) (*federation.Federation, error) {
 	d := a.driver
 	return federation.New(ctx, federation.Options{
 		Config: a.cfg, NodeID: a.nodeID, Data: a.data, Clock: c, Log: a.log,
@@ -103,7 +107,8 @@ func cidrFilter(settingName string, networks []netip.Prefix) func(joining, membe
 // encryptionConfig returns the encryption settings for the pool with the given label.
 func (a *Agent) encryptionConfig(label string) gossip.Encryption {
 	e := gossip.Encryption{
-		Label: label, Key: a.cfg.Encrypt.Key, Dir: a.data, File: datadir.KeyringLAN, RemovalsFile: datadir.RemovedKeysLAN, Rand: a.opts.Rand,
+		Label: label, Key: a.cfg.Encrypt.Key, Dir: a.data, File: datadir.KeyringLAN,
+		RemovalsFile: datadir.RemovedKeysLAN, Rand: a.opts.Rand,
 		SendPlaintext: !a.cfg.Encrypt.VerifyOutgoing, AcceptPlaintext: !a.cfg.Encrypt.VerifyIncoming,
 	}
 	if label == federation.Label {
@@ -177,7 +182,8 @@ func (a *Agent) forceLeave(ctx context.Context, name string, prune bool) error {
 	switch {
 	case !a.inWAN():
 	case err == nil:
-		_ = a.server.federation.Pool.ForceLeave(ctx, name+"."+a.cfg.Node.Datacenter, prune) // ignore the error: most members are not in this pool
+		// ignore the error: most members are not in this pool
+		_ = a.server.federation.Pool.ForceLeave(ctx, name+"."+a.cfg.Node.Datacenter, prune)
 	case errors.Is(err, swim.ErrNoMember):
 		if err = a.server.federation.Pool.ForceLeave(ctx, name, prune); a.server.federation.Forget(name) {
 			return nil

@@ -50,7 +50,9 @@ func (a *Agent) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &http.Response{StatusCode: resp.Status, Header: resp.Header, Body: io.NopCloser(bytes.NewReader(resp.Body)), Request: r}, nil
+	return &http.Response{
+		StatusCode: resp.Status, Header: resp.Header, Body: io.NopCloser(bytes.NewReader(resp.Body)), Request: r,
+	}, nil
 }
 
 // serverPortHandler returns the handler for the requests of other agents. The port has

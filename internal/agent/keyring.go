@@ -80,7 +80,8 @@ func (a agentAPI) Keyring(ctx context.Context, req keyring.Request, localOnly bo
 		return out, nil
 	}
 	for i, p := range pools {
-		a.log.Info("agent: sending keyring change to all members", "operation", req.Op.String(), "wan", p.wan, "members", len(p.members))
+		a.log.Info("agent: sending keyring change to all members",
+			"operation", req.Op.String(), "wan", p.wan, "members", len(p.members))
 		out[i] = p.tally(a.cfg.Node.Datacenter, a.queryAll(ctx, p, req))
 	}
 	return out, nil
@@ -105,7 +106,8 @@ func validateKeyChange(out *api.Keyring, req keyring.Request, responses []keyRes
 		}
 	}
 	if len(out.Messages) > 0 {
-		out.Error = fmt.Sprintf("%d/%d nodes cannot %s the key; nothing was changed", len(out.Messages), out.NumNodes, req.Op)
+		out.Error = fmt.Sprintf("%d/%d nodes cannot %s the key; nothing was changed",
+			len(out.Messages), out.NumNodes, req.Op)
 	}
 }
 
@@ -130,7 +132,9 @@ func (a agentAPI) queryAll(ctx context.Context, p keyPool, req keyring.Request) 
 	return responses
 }
 
-func (a agentAPI) queryMember(ctx context.Context, p keyPool, m swim.Member, req keyring.Request) (_ keyring.Reply, err error) {
+func (a agentAPI) queryMember(
+	ctx context.Context, p keyPool, m swim.Member, req keyring.Request,
+) (_ keyring.Reply, err error) {
 	defer panics.Recover(a.log, &err)
 	if m.ID == a.nodeID {
 		return p.guard.Do(req), nil

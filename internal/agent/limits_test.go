@@ -56,11 +56,13 @@ func TestListenerEnforcesLimits(t *testing.T) {
 			t.Errorf("GET /v1/agent/version = %s, want 200", got)
 		}
 	}
-	if got := roundTrip(first, r, "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 1001\r\n\r\n"+strings.Repeat("x", 1001)); !strings.HasPrefix(got, "413 yes") {
+	if got := roundTrip(first, r, "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 1001\r\n\r\n"+
+		strings.Repeat("x", 1001)); !strings.HasPrefix(got, "413 yes") {
 		t.Errorf("PUT of a 1001-byte value = %s, want 413", got)
 	}
 	second, r := dial()
-	if got := roundTrip(second, r, "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\nx"); !strings.HasPrefix(got, "429 yes rate limit exceeded") {
+	if got := roundTrip(second, r, "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\nx"); !strings.HasPrefix(got,
+		"429 yes rate limit exceeded") {
 		t.Errorf("second write = %s, want 429", got) // at this rate the burst size is one
 	}
 	if got := roundTrip(second, r, "GET /v1/kv/a?stale HTTP/1.1\r\nHost: x\r\n\r\n"); !strings.HasPrefix(got, "404 yes") {
@@ -77,7 +79,8 @@ func TestListenerEnforcesLimits(t *testing.T) {
 		io.Copy(io.Discard, r) // wait for the close, which frees a connection slot
 		c.Close()
 	}
-	if got := roundTrip(second, r, "GET /v1/kv/"+strings.Repeat("k", kv.MaxKey+1)+" HTTP/1.1\r\nHost: x\r\n\r\n"); !strings.HasPrefix(got, "400 yes") {
+	if got := roundTrip(second, r, "GET /v1/kv/"+strings.Repeat("k", kv.MaxKey+1)+" HTTP/1.1\r\nHost: x\r\n\r\n"); !strings.HasPrefix(got,
+		"400 yes") {
 		t.Errorf("GET of an oversized key = %s, want 400", got)
 	}
 }

@@ -82,7 +82,8 @@ func (ls *listeners) openHTTP(a *Agent) error {
 		if err != nil {
 			return listenError("HTTP", addr, "-http-port", err)
 		}
-		ls.http = append(ls.http, gather.Listener(a.trust.HTTPListener(limit.PerClient(l, a.connsPerClient, slots, a.log.Warn))))
+		ls.http = append(ls.http,
+			gather.Listener(a.trust.HTTPListener(limit.PerClient(l, a.connsPerClient, slots, a.log.Warn))))
 	}
 	for _, addr := range a.cfg.HTTPSListen() {
 		l, err := a.opts.Network.Listen("tcp", addr.String())
@@ -121,10 +122,12 @@ func (ls *listeners) openDNS(a *Agent) error {
 // it.
 func listenError(purpose string, addr netip.AddrPort, flag string, err error) error {
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("listen for %s on %v: the port is in use by another process; stop it, or choose another port with %s", purpose, addr, flag)
+		return fmt.Errorf("listen for %s on %v: the port is in use by another process; stop it, or choose another port with %s",
+			purpose, addr, flag)
 	}
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
-		return fmt.Errorf("listen for %s on %v: this machine does not have that address; choose a local address with -bind or -client", purpose, addr)
+		return fmt.Errorf("listen for %s on %v: this machine does not have that address; choose a local address with -bind or -client",
+			purpose, addr)
 	}
 	return fmt.Errorf("listen for %s on %v: %w", purpose, addr, err)
 }

@@ -128,8 +128,10 @@ func (s *secureServer) userListeners() map[string]http.RoundTripper {
 		return t
 	}
 	return map[string]http.RoundTripper{
-		"HTTP":        newTransport(func() (net.Conn, error) { return net.Dial("tcp", s.ip+":8500") }),
-		"HTTPS":       newTransport(func() (net.Conn, error) { return tls.Dial("tcp", s.ip+":8501", &tls.Config{InsecureSkipVerify: true}) }),
+		"HTTP": newTransport(func() (net.Conn, error) { return net.Dial("tcp", s.ip+":8500") }),
+		"HTTPS": newTransport(func() (net.Conn, error) {
+			return tls.Dial("tcp", s.ip+":8501", &tls.Config{InsecureSkipVerify: true})
+		}),
 		"Unix socket": newTransport(func() (net.Conn, error) { return net.Dial("unix", s.dir+"/http") }),
 	}
 }
@@ -155,7 +157,9 @@ func (s *secureServer) machines() []machine {
 }
 
 func (s *secureServer) dial(m machine, protocol byte) (net.Conn, error) {
-	cfg, _, err := config.Load([]string{"-bind=" + s.ip, "-data-dir=" + s.dir, "-hcl", m.settings + "\nnode_name = \"caller\""}, config.OS())
+	cfg, _, err := config.Load([]string{
+		"-bind=" + s.ip, "-data-dir=" + s.dir, "-hcl", m.settings + "\nnode_name = \"caller\"",
+	}, config.OS())
 	s.must(err)
 	pool := trust.Pool{Keys: func() []keyring.Key { return nil }, Members: func() []swim.Member { return nil }}
 	if m.hasKey {
@@ -178,7 +182,9 @@ func (s *secureServer) serverPortTransports(m machine) map[string]http.RoundTrip
 	http2.SetUnencryptedHTTP2(true)
 	return map[string]http.RoundTripper{
 		"frames": mux.NewClient(s.Context(), func(context.Context, string) (net.Conn, error) { return s.dial(m, 'F') }),
-		"HTTP/2": &http.Transport{Protocols: &http2, DialContext: func(context.Context, string, string) (net.Conn, error) { return s.dial(m, 'H') }},
+		"HTTP/2": &http.Transport{
+			Protocols: &http2, DialContext: func(context.Context, string, string) (net.Conn, error) { return s.dial(m, 'H') },
+		},
 	}
 }
 
@@ -208,7 +214,8 @@ func TestEveryRouteOnEveryListener(t *testing.T) {
 			s.checkRoutes(m.name+", "+name, via, append(hidden, "/ui/", "/debug/"))
 		}
 	}
-	if status, text := s.send(s.userListeners()["HTTP"], "GET", "/v1/kv/?keys", rootToken, ""); strings.TrimSpace(text) != `["private-key"]` {
+	if status, text := s.send(s.userListeners()["HTTP"], "GET", "/v1/kv/?keys", rootToken,
+		""); strings.TrimSpace(text) != `["private-key"]` {
 		t.Errorf("keys after all requests = %d %s, want only private-key", status, text)
 	}
 }

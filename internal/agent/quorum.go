@@ -43,10 +43,12 @@ func (a *serverAgent) reportQuorum(ctx context.Context) {
 		if st.Leader != "" && st.BlockedReason != "" && st.BlockedReason != refusal {
 			a.log.Error("cluster: " + st.BlockedReason)
 		}
-		if refusal = st.BlockedReason; st.Leader != "" || len(st.Config.Voters) == 0 { // reportWaiting covers the latter
+		if refusal = st.BlockedReason; st.Leader != "" || len(st.Config.Voters) == 0 {
+			// reportWaiting covers the latter
 			if logged != "" {
 				q := a.quorum()
-				a.log.Info("cluster: quorum restored: "+q.Summary, "leader", q.Leader, "after", outage.Round(time.Second))
+				a.log.Info("cluster: quorum restored: "+q.Summary, "leader", q.Leader,
+					"after", outage.Round(time.Second))
 			}
 			lastLed, logged = time.Now(), ""
 			continue

@@ -40,7 +40,8 @@ type Recovery struct {
 func OpenRecovery(path string, fsys datadir.FS) (_ *Recovery, err error) {
 	r := &Recovery{data: datadir.New(path, datadir.Options{FS: fsys})}
 	if !r.data.HasLog() {
-		return nil, cmp.Or(rejectConsulLog(r.data), fmt.Errorf("%s is not a server's data directory: it contains no log", path))
+		return nil, cmp.Or(rejectConsulLog(r.data),
+			fmt.Errorf("%s is not a server's data directory: it contains no log", path))
 	}
 	if err := r.data.Lock(); err != nil {
 		return nil, err
@@ -99,7 +100,10 @@ func (r *Recovery) Save(w io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	meta := archive.Meta{ID: fmt.Sprintf("%d-%d", v.Term, v.ClientIndex()), Index: v.ClientIndex(), Term: v.Term, Version: archive.OwnVersion}
+	meta := archive.Meta{
+		ID: fmt.Sprintf("%d-%d", v.Term, v.ClientIndex()), Index: v.ClientIndex(),
+		Term: v.Term, Version: archive.OwnVersion,
+	}
 	return archive.Write(w, meta, func(w io.Writer) error { return state.SaveState(w, v) })
 }
 
@@ -117,7 +121,8 @@ func (a *serverAgent) readPeersFile(s raft.Stored) (*server.Recovery, error) {
 	b, err := a.data.Read(datadir.Peers)
 	if errors.Is(err, fs.ErrNotExist) {
 		if a.data.Has(datadir.MisplacedPeers) {
-			a.log.Warn("agent: " + a.data.Path(datadir.MisplacedPeers) + " has no effect; to recover the cluster, move it to " + path)
+			a.log.Warn("agent: " + a.data.Path(datadir.MisplacedPeers) +
+				" has no effect; to recover the cluster, move it to " + path)
 		}
 		return nil, nil
 	}
@@ -154,7 +159,8 @@ func (a *serverAgent) renamePeersFile(outcome server.RecoveryOutcome) {
 		to = datadir.PeersIgnored
 	}
 	if err := a.data.Rename(datadir.Peers, to); err != nil {
-		a.log.Error("agent: remove "+a.data.Path(datadir.Peers)+", or the next start will attempt another recovery", "error", err)
+		a.log.Error("agent: remove "+a.data.Path(datadir.Peers)+", or the next start will attempt another recovery",
+			"error", err)
 	}
 	if a.federation != nil { // nil if the file is ignored at startup
 		a.federation.RequestRound() // announces the new epoch to other datacenters
@@ -195,7 +201,8 @@ func (a *Agent) divergenceError(reason string) error {
 This server has stopped, and its log is preserved. To save its data, run
     praetor operator raft recover -data-dir=%s -save=%s
 Then, to rejoin the cluster, run 'rm -r %s' and start the server again.
-To keep this server's history instead, read %s`, reason, shell.Quote(a.data.Path(datadir.Root)), shell.Quote(a.cfg.Node.Name+"-diverged.snap"), shell.Quote(a.data.Path(datadir.Raft)), diagnosis.RecoveryDocs)
+To keep this server's history instead, read %s`, reason, shell.Quote(a.data.Path(datadir.Root)),
+		shell.Quote(a.cfg.Node.Name+"-diverged.snap"), shell.Quote(a.data.Path(datadir.Raft)), diagnosis.RecoveryDocs)
 }
 
 // peersFileEntry is an element of peers.json.
@@ -223,7 +230,8 @@ func parsePeers(b []byte, self raft.Peer, old raft.Configuration) (c raft.Config
 				known := slices.Concat(old.Voters, old.Learners, old.Outgoing)
 				i := slices.IndexFunc(known, func(p raft.Peer) bool { return p.Addr == addr })
 				if i < 0 {
-					return c, fmt.Errorf("the log lists no server at %s: include the server IDs, as [{\"id\": ..., \"address\": ...}]", addr)
+					return c, fmt.Errorf(
+						"the log lists no server at %s: include the server IDs, as [{\"id\": ..., \"address\": ...}]", addr)
 				}
 				id = known[i].ID
 			}

@@ -16,7 +16,8 @@ import (
 // catalogNode returns the catalog entry that this node should have.
 func (a *Agent) catalogNode() catalog.Node {
 	return catalog.Node{
-		ID: a.nodeID, Node: a.cfg.Node.Name, Address: a.cfg.Addresses.Advertise.String(), Datacenter: a.cfg.Node.Datacenter,
+		ID: a.nodeID, Node: a.cfg.Node.Name, Address: a.cfg.Addresses.Advertise.String(),
+		Datacenter:      a.cfg.Node.Datacenter,
 		TaggedAddresses: a.cfg.Addresses.Tagged(),
 		Meta:            a.nodeMeta(),
 	}
@@ -69,7 +70,8 @@ func (a *Agent) reload(ctx context.Context, automatic bool) (report []string, er
 	if err == nil {
 		if running := a.currentConfig().TLS; automatic && !running.SameTrust(next.TLS) {
 			next.TLS = running
-			warnings = append(warnings, "TLS settings were not reloaded: auto_reload_config does not change verify_*, ca_file, ca_path or auto_encrypt; run 'praetor reload'")
+			warnings = append(warnings,
+				"TLS settings were not reloaded: auto_reload_config does not change verify_*, ca_file, ca_path or auto_encrypt; run 'praetor reload'")
 		}
 		err = a.trust.Reload(next.TLS)
 	}
@@ -87,7 +89,8 @@ func (a *Agent) reload(ctx context.Context, automatic bool) (report []string, er
 		a.log.Error("agent: reload was only partially applied", "error", err)
 		return nil, err
 	}
-	a.log.Info("agent: configuration reloaded", "services", len(next.Definitions.Services), "checks", len(next.Definitions.Checks))
+	a.log.Info("agent: configuration reloaded",
+		"services", len(next.Definitions.Services), "checks", len(next.Definitions.Checks))
 	if keys := config.KeysRequiringRestart(merged, next); len(keys) > 0 {
 		report = append(report, "these changed keys need a restart: "+strings.Join(keys, ", "))
 	}
@@ -120,7 +123,8 @@ func (a *Agent) applyConfig(ctx context.Context, next *config.Config) (definitio
 		errs = append(errs, s.Configure(a.dnsConfig(next.DNS)))
 	}
 	errs = append(errs, a.services.SetDiscardOutput(ctx, next.Checks.DiscardOutput))
-	definitionErrs, err = a.services.ReloadDefinitions(ctx, a.catalogNode(), next.Definitions.Services, next.Definitions.Checks)
+	definitionErrs, err = a.services.ReloadDefinitions(ctx, a.catalogNode(),
+		next.Definitions.Services, next.Definitions.Checks)
 	if a.opts.OnReload != nil {
 		a.opts.OnReload(a, next)
 	}

@@ -15,7 +15,8 @@ import (
 // no agent. A rename requires a restart, so one successful pass is enough.
 func (a *serverAgent) migrateExternalNodes(ctx context.Context) {
 	for slowlock.Sleep(ctx, time.Second) {
-		if hasLeader, _ := a.driver.Contact(); hasLeader && a.driver.Barrier(ctx, state.Default) == nil && a.relabelNodes(ctx) {
+		if hasLeader, _ := a.driver.Contact(); hasLeader &&
+			a.driver.Barrier(ctx, state.Default) == nil && a.relabelNodes(ctx) {
 			return
 		}
 	}

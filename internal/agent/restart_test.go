@@ -136,7 +136,9 @@ func TestMaintenanceSurvivesRestart(t *testing.T) {
 	for _, service := range []string{"", "db", "web"} {
 		must(a.services.Maintenance(ctx, service, true, "a new disk"))
 	}
-	if got, want := restart(), []string{"_node_maintenance", "_service_maintenance:db", "_service_maintenance:web"}; !slices.Equal(got, want) {
+	if got, want := restart(), []string{
+		"_node_maintenance", "_service_maintenance:db", "_service_maintenance:web",
+	}; !slices.Equal(got, want) {
 		t.Errorf("maintenance checks after restart = %q, want %q", got, want)
 	}
 	must(a.services.Maintenance(ctx, "", false, ""))
@@ -156,7 +158,9 @@ func TestReportedStatusSurvivesRestart(t *testing.T) {
 	start := func() agentAPI {
 		t.Helper()
 		a, err := startServer(t, dir, func(c *config.Config) {
-			c.Definitions.Checks = []localcatalog.Check{{ID: "file", Name: "file", Status: catalog.Passing, Probe: ttl, Source: localcatalog.FromFile}}
+			c.Definitions.Checks = []localcatalog.Check{
+				{ID: "file", Name: "file", Status: catalog.Passing, Probe: ttl, Source: localcatalog.FromFile},
+			}
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -225,7 +229,9 @@ func TestChecksSurviveRestart(t *testing.T) {
 	check := func(id, service string) api.CheckDefinition {
 		return api.CheckDefinition{ID: id, ServiceID: service, Schedule: api.Schedule{TTL: api.Duration(time.Minute)}}
 	}
-	bare, withCheck := api.ServiceDefinition{Name: "web"}, api.ServiceDefinition{Name: "web", Checks: []api.CheckDefinition{check("own", "")}}
+	bare, withCheck := api.ServiceDefinition{Name: "web"}, api.ServiceDefinition{
+		Name: "web", Checks: []api.CheckDefinition{check("own", "")},
+	}
 	h := start()
 	for _, test := range []struct {
 		name string

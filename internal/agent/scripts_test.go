@@ -56,7 +56,8 @@ func TestScriptsOverHTTPMustBeEnabled(t *testing.T) {
 			if c.allowed {
 				return
 			}
-			put("/v1/catalog/register", `{"Node": "again", "Address": "127.0.0.1", "Check": {"Name": "e", "Definition": {"Args": `+script+`, "IntervalDuration": "1s"}}}`)
+			put("/v1/catalog/register", `{"Node": "again", "Address": "127.0.0.1", "Check": {"Name": "e", "Definition": {"Args": `+script+
+				`, "IntervalDuration": "1s"}}}`)
 			if n := len(a.services.Checks()) + len(a.services.Services()); n != 0 {
 				t.Errorf("%d checks and services were registered, want 0", n)
 			}

@@ -31,7 +31,8 @@ type enforced struct {
 func (a *Agent) securitySettings() security.Settings {
 	c := a.cfg.ACL
 	return security.Settings{
-		Mode:     security.Tokens.If(c.Enabled) | security.Deny.If(c.Enabled && c.DefaultPolicy == "deny") | a.trust.Requirements(),
+		Mode: security.Tokens.If(c.Enabled) | security.Deny.If(c.Enabled &&
+			c.DefaultPolicy == "deny") | a.trust.Requirements(),
 		ACLUnset: !c.Enabled && !c.ExplicitlyDisabled,
 	}
 }

@@ -40,7 +40,8 @@ func (a agentAPI) Metrics() api.Metrics {
 	}
 	for i, s := range a.dns {
 		labels := map[string]string{"address": a.cfg.DNSListen()[i].String()}
-		m.Samples = append(m.Samples, api.Times("consul.dns.domain_query", s.Times(), labels), api.Times("consul.dns.ptr_query", s.PTRTimes(), labels))
+		m.Samples = append(m.Samples, api.Times("consul.dns.domain_query", s.Times(), labels),
+			api.Times("consul.dns.ptr_query", s.PTRTimes(), labels))
 		m.Counters = append(m.Counters, api.Count("consul.dns.shed", s.Shed(), labels))
 	}
 	a.lookups.AddMetrics(&m)
@@ -58,7 +59,8 @@ func (a agentAPI) Metrics() api.Metrics {
 	gauge("consul.raft.last_index", float64(st.Last))
 	gauge("consul.raft.peers", float64(len(st.Config.Voters)))
 	gauge("consul.server.isLeader", map[bool]float64{true: 1}[st.Leading])
-	gauge("consul.raft.leader.lastContact", float64(a.server.driver.core.LastContact(a.server.driver.Now()).Milliseconds()))
+	gauge("consul.raft.leader.lastContact",
+		float64(a.server.driver.core.LastContact(a.server.driver.Now()).Milliseconds()))
 	kv := a.server.driver.core.View().KV
 	gauge("consul.session_ttl.active", float64(kv.NumSessions()))
 	gauge("consul.kvs.tombstones", float64(kv.Tombstones()))
@@ -96,25 +98,38 @@ func debugConfig(c *config.Config) map[string]any {
 	return map[string]any{
 		"SerfAdvertiseAddrLAN": "tcp://" + netip.AddrPortFrom(c.Addresses.Advertise, uint16(c.Ports.SerfLAN)).String(),
 		"AdvertiseAddrLAN":     c.Addresses.Advertise.String(), "AdvertiseAddrWAN": c.Addresses.AdvertiseWAN.String(),
-		"ACLsEnabled": c.ACL.Enabled, "ACLEnableKeyListPolicy": c.ACL.KeyListPolicy, "ACLTokenReplication": c.ACL.ReplicateTokens,
-		"ACLResolverSettings": map[string]any{"ACLDefaultPolicy": c.ACL.DefaultPolicy, "ACLDownPolicy": c.ACL.DownPolicy, "ACLTokenTTL": c.ACL.TokenTTL.String()},
-		"AllowWriteHTTPFrom":  c.HTTP.AllowWriteFrom, "BindAddr": c.Addresses.Bind.String(),
+		"ACLsEnabled": c.ACL.Enabled, "ACLEnableKeyListPolicy": c.ACL.KeyListPolicy,
+		"ACLTokenReplication": c.ACL.ReplicateTokens,
+		"ACLResolverSettings": map[string]any{
+			"ACLDefaultPolicy": c.ACL.DefaultPolicy, "ACLDownPolicy": c.ACL.DownPolicy,
+			"ACLTokenTTL": c.ACL.TokenTTL.String(),
+		},
+		"AllowWriteHTTPFrom": c.HTTP.AllowWriteFrom, "BindAddr": c.Addresses.Bind.String(),
 		"BootstrapExpect": c.Server.BootstrapExpect, "CheckOutputMaxSize": c.Checks.OutputMax,
 		"CheckUpdateInterval": c.Checks.OutputDelay.String(),
 		"DNSAddrs":            c.DNSListen(), "DNSDomain": c.DNS.Domain, "DNSAltDomain": c.DNS.AltDomain,
 		"DNSOnlyPassing": c.DNS.OnlyPassing, "DNSPort": c.Ports.DNS, "DNSUDPAnswerLimit": c.DNS.UDPLimit,
 		"DataDir": c.Storage.Dir, "Datacenter": c.Node.Datacenter, "DevMode": c.Storage.InMemory,
-		"EnableDebug": c.HTTP.Debug, "EnableLocalScriptChecks": c.Checks.LocalScripts, "EnableRemoteScriptChecks": c.Checks.Scripts,
-		"EncryptVerifyIncoming": c.Encrypt.VerifyIncoming, "EncryptVerifyOutgoing": c.Encrypt.VerifyOutgoing,
-		"HTTPAddrs": c.HTTPListen(), "HTTPBlockEndpoints": c.HTTP.BlockedEndpoints, "HTTPMaxBlockingQueries": c.Limits.BlockingQueries, "HTTPMaxConnsPerClient": c.Limits.HTTPConns,
-		"HTTPMaxHeaderBytes": c.HTTP.MaxHeaderBytes, "HTTPPort": c.Ports.HTTP, "HTTPResponseHeaders": redactedHeaders(c.HTTP.Headers),
-		"HTTPSAddrs": c.HTTPSListen(), "HTTPSPort": c.Ports.HTTPS, "HTTPSockets": c.Sockets.HTTP, "HTTPUseCache": c.HTTP.UseCache,
-		"KVMaxValueSize": c.Limits.KVValueBytes, "LeaveOnTerm": c.Leave.OnTerminate, "LogLevel": c.Log.Level.String(), "LogJSON": c.Log.JSON,
+		"EnableDebug": c.HTTP.Debug, "EnableLocalScriptChecks": c.Checks.LocalScripts,
+		"EnableRemoteScriptChecks": c.Checks.Scripts,
+		"EncryptVerifyIncoming":    c.Encrypt.VerifyIncoming, "EncryptVerifyOutgoing": c.Encrypt.VerifyOutgoing,
+		"HTTPAddrs": c.HTTPListen(), "HTTPBlockEndpoints": c.HTTP.BlockedEndpoints,
+		"HTTPMaxBlockingQueries": c.Limits.BlockingQueries, "HTTPMaxConnsPerClient": c.Limits.HTTPConns,
+		"HTTPMaxHeaderBytes": c.HTTP.MaxHeaderBytes, "HTTPPort": c.Ports.HTTP,
+		"HTTPResponseHeaders": redactedHeaders(c.HTTP.Headers),
+		"HTTPSAddrs":          c.HTTPSListen(), "HTTPSPort": c.Ports.HTTPS, "HTTPSockets": c.Sockets.HTTP,
+		"HTTPUseCache":   c.HTTP.UseCache,
+		"KVMaxValueSize": c.Limits.KVValueBytes, "LeaveOnTerm": c.Leave.OnTerminate,
+		"LogLevel": c.Log.Level.String(), "LogJSON": c.Log.JSON,
 		"NodeMeta": c.Node.Meta, "NodeName": c.Node.Name, "PidFile": c.Storage.PIDFile,
-		"RPCHoldTimeout": c.Raft.LeaderWait.String(), "RaftElectionTimeout": c.Raft.ElectionMin.String(), "RaftHeartbeatTimeout": c.Raft.Heartbeat.String(),
-		"RequestLimitsMode": c.Limits.Rate.Mode, "RequestLimitsReadRate": c.Limits.Rate.Read, "RequestLimitsWriteRate": c.Limits.Rate.Write,
-		"RetryJoinLAN": redactedList(c.Join.LAN), "RetryJoinWAN": redactedList(c.Join.WAN), "SerfPortLAN": c.Ports.SerfLAN, "SerfPortWAN": c.Ports.SerfWAN,
-		"ServerMode": c.Server.Enabled, "ServerPort": c.Ports.Server, "SkipLeaveOnInt": !c.Leave.OnInterrupt, "TxnMaxReqLen": c.Limits.TxnBodyBytes,
+		"RPCHoldTimeout": c.Raft.LeaderWait.String(), "RaftElectionTimeout": c.Raft.ElectionMin.String(),
+		"RaftHeartbeatTimeout": c.Raft.Heartbeat.String(),
+		"RequestLimitsMode":    c.Limits.Rate.Mode, "RequestLimitsReadRate": c.Limits.Rate.Read,
+		"RequestLimitsWriteRate": c.Limits.Rate.Write,
+		"RetryJoinLAN":           redactedList(c.Join.LAN), "RetryJoinWAN": redactedList(c.Join.WAN),
+		"SerfPortLAN": c.Ports.SerfLAN, "SerfPortWAN": c.Ports.SerfWAN,
+		"ServerMode": c.Server.Enabled, "ServerPort": c.Ports.Server, "SkipLeaveOnInt": !c.Leave.OnInterrupt,
+		"TxnMaxReqLen":   c.Limits.TxnBodyBytes,
 		"ConnectEnabled": false, "GRPCPort": -1, "GRPCTLSPort": -1, // Nomad warns if these are missing
 	}
 }
@@ -159,7 +174,8 @@ func (a agentAPI) stats() map[string]map[string]string {
 	sections["consul"]["bootstrap"] = strconv.FormatBool(a.cfg.Server.BootstrapExpect == 1)
 	if a.inWAN() {
 		sections["serf_wan"] = poolStats(a.server.federation.Pool)
-		sections["serf_wan"]["datacenter_left"] = strconv.FormatBool(a.server.federation.HasLeft()) // set by 'praetor leave -wan'
+		// set by 'praetor leave -wan'
+		sections["serf_wan"]["datacenter_left"] = strconv.FormatBool(a.server.federation.HasLeft())
 	}
 	st := a.server.driver.core.Status()
 	sections["consul"]["leader"] = strconv.FormatBool(st.Leading)

@@ -59,9 +59,12 @@ func (a *serverAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners
 			d.Post(ctx, func(now time.Duration) { d.core.PeerLost(now, id) })
 		})
 	if a.wal != nil {
-		d.disk = newDisk(a.wal, diskSpace{a.log, func() (uint64, bool) { return telemetry.FreeSpace(a.data.Path(datadir.Raft)) }}, d.metrics,
+		d.disk = newDisk(a.wal, diskSpace{a.log, func() (uint64, bool) {
+			return telemetry.FreeSpace(a.data.Path(datadir.Raft))
+		}}, d.metrics,
 			d, func(err error) {
-				a.fail(fmt.Errorf("cannot write the Raft log, so this server can no longer guarantee durability: %w", err))
+				a.fail(fmt.Errorf("cannot write the Raft log, so this server can no longer guarantee durability: %w",
+					err))
 			})
 	}
 	a.federation, err = a.newFederation(ctx, c, ls.wan)
@@ -134,7 +137,9 @@ func loadSnapshot(w *wal.WAL) (*state.View, error) {
 // change.
 func reloadableConfig(c config.Raft) server.Config {
 	return server.Config{
-		Raft:            raft.Config{ElectionTimeoutMin: c.ElectionMin, ElectionTimeoutMax: c.ElectionMax, KeepEntries: c.TrailingLogs},
+		Raft: raft.Config{
+			ElectionTimeoutMin: c.ElectionMin, ElectionTimeoutMax: c.ElectionMax, KeepEntries: c.TrailingLogs,
+		},
 		SnapshotEntries: uint64(c.SnapshotThreshold), SnapshotInterval: c.SnapshotInterval,
 	}
 }
@@ -151,8 +156,9 @@ func (a *serverAgent) serverConfig() server.Config {
 		Raft: raftCfg, Gossip: a.gossipConfig(),
 		DiscoveryTimeout: 3 * join.StaggerDelay, // long enough to skip two unresponsive join targets
 		HoldTimeout:      a.cfg.Raft.LeaderWait,
-		MaxRequests:      server.DefaultMaxRequests + max(0, a.cfg.Limits.BlockingQueries-api.DefaultMaxWaiting), // all may await one barrier
-		SnapshotEntries:  reloadable.SnapshotEntries, SnapshotInterval: reloadable.SnapshotInterval,
+		// all may await one barrier
+		MaxRequests:     server.DefaultMaxRequests + max(0, a.cfg.Limits.BlockingQueries-api.DefaultMaxWaiting),
+		SnapshotEntries: reloadable.SnapshotEntries, SnapshotInterval: reloadable.SnapshotInterval,
 		History:   server.HistoryConfig{Disabled: !a.cfg.History.Enabled, Limits: a.cfg.History.Limits()},
 		Sizes:     a.opts.Sizes,
 		WallClock: func(time.Duration) time.Time { return time.Now() },

@@ -54,7 +54,8 @@ func TestOnlyStaleSocketIsReplaced(t *testing.T) {
 	if b, _ := os.ReadFile(file); string(b) != "precious" {
 		t.Error("listenUnix removed or changed a regular file")
 	}
-	if _, err := listenUnix(network.System, path, config.Sockets{User: "no such user here"}); err == nil || !strings.Contains(err.Error(), "unix_sockets.user") {
+	if _, err := listenUnix(network.System, path, config.Sockets{User: "no such user here"}); err == nil ||
+		!strings.Contains(err.Error(), "unix_sockets.user") {
 		t.Errorf("listenUnix with an unknown user = %v, want an error about unix_sockets.user", err)
 	}
 	if _, err := os.Lstat(path); !os.IsNotExist(err) {

@@ -18,7 +18,9 @@ import (
 func TestSuspendInvalidatesLease(t *testing.T) {
 	pool := swim.DefaultLAN()
 	pool.Addr = netip.MustParseAddrPort("127.0.0.1:8301")
-	core, err := server.New(0, server.Config{ID: "a", Name: "a", Datacenter: "dc1", Bootstrap: true, Gossip: pool, Rand: entropy.Source{}.NewRand()}, raft.Stored{}, nil)
+	core, err := server.New(0, server.Config{
+		ID: "a", Name: "a", Datacenter: "dc1", Bootstrap: true, Gossip: pool, Rand: entropy.Source{}.NewRand(),
+	}, raft.Stored{}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,7 +31,8 @@ func TestHashQueryBlocksUntilServiceChanges(t *testing.T) {
 	send("PUT", "/v1/agent/service/register", `{"Name":"web","Port":81}`)
 	for range cap(responses) {
 		w := <-responses
-		if newHash := w.Header().Get("X-Consul-ContentHash"); w.Code != http.StatusOK || newHash == hash || !strings.Contains(w.Body.String(), `"Port":81`) {
+		if newHash := w.Header().Get("X-Consul-ContentHash"); w.Code != http.StatusOK || newHash == hash ||
+			!strings.Contains(w.Body.String(), `"Port":81`) {
 			t.Errorf("got hash %s (previously %s) and response %d %s, want a new hash and port 81", newHash, hash, w.Code, w.Body)
 		}
 	}

@@ -95,7 +95,9 @@ func ClientTags(datacenter, build string) map[string]string {
 // ServerTags returns the tags of a server with the given server port, omitting the tags
 // that are used only within its own datacenter.
 func ServerTags(datacenter, build string, port int) map[string]string {
-	return map[string]string{TagRole: RoleServer, TagDatacenter: datacenter, TagBuild: build, TagPort: strconv.Itoa(port)}
+	return map[string]string{
+		TagRole: RoleServer, TagDatacenter: datacenter, TagBuild: build, TagPort: strconv.Itoa(port),
+	}
 }
 
 // parseLevel parses the value of TagLevel.

@@ -55,7 +55,8 @@ func DecodeFields(b []byte, v any, extra ...Fields) error {
 		case key == "" || target == Unsupported && ignored != nil && !isEmpty(value):
 			ignored.add(dst, name, key != "")
 		case target != nil && string(value) != "null": // null is the same as omitting the field
-			members = append(slices.DeleteFunc(members, func(m member) bool { return m.key == key }), member{name, key, value, target})
+			members = append(slices.DeleteFunc(members, func(m member) bool { return m.key == key }),
+				member{name, key, value, target})
 		}
 	}
 	for _, m := range members {
@@ -250,7 +251,8 @@ func (d *Duration) UnmarshalJSON(b []byte) error {
 	} else if n, err := strconv.ParseInt(string(b), 10, 64); err == nil {
 		*d = Duration(n)
 		return nil
-	} else if f, err := strconv.ParseFloat(string(b), 64); err == nil && math.Abs(f) < math.MaxInt64 { // for example, 1e9
+	} else if f, err := strconv.ParseFloat(string(b), 64); err == nil && math.Abs(f) < math.MaxInt64 {
+		// for example, 1e9
 		*d = Duration(f)
 		return nil
 	}

@@ -23,7 +23,9 @@ func FuzzDecodeValue(f *testing.F) {
 			}
 			return
 		}
-		for _, typ := range []reflect.Type{reflect.TypeFor[map[string][]string](), reflect.TypeFor[map[string]int](), reflect.TypeFor[[]byte]()} {
+		for _, typ := range []reflect.Type{
+			reflect.TypeFor[map[string][]string](), reflect.TypeFor[map[string]int](), reflect.TypeFor[[]byte](),
+		} {
 			got, want := reflect.New(typ), reflect.New(typ)
 			err := decodeValue(raw, got.Elem())
 			if json.Unmarshal(raw, want.Interface()) == nil && (err != nil || !reflect.DeepEqual(got.Interface(), want.Interface())) {

@@ -50,7 +50,9 @@ func TestValueOfWrongTypeIsRejected(t *testing.T) {
 
 // A newer release may have stored a field that this one does not know.
 func TestUnknownAndMistypedFieldsStayInMetadata(t *testing.T) {
-	meta := map[string]string{"Text": `"own"`, catalog.PassthroughMetaPrefix + "Future": "1", catalog.PassthroughMetaPrefix + "List": `["a",1]`}
+	meta := map[string]string{
+		"Text": `"own"`, catalog.PassthroughMetaPrefix + "Future": "1", catalog.PassthroughMetaPrefix + "List": `["a",1]`,
+	}
 	if userMeta, got := splitMeta[sampleFields](meta); !maps.Equal(userMeta, meta) || !reflect.ValueOf(got).IsZero() {
 		t.Errorf("got %+v and metadata %v, want no fields and %v", got, userMeta, meta)
 	}

@@ -56,7 +56,9 @@ type AutopilotConfiguration struct {
 
 // UnmarshalJSON leaves fields that are missing from b unchanged.
 func (c *AutopilotConfiguration) UnmarshalJSON(b []byte) error {
-	return DecodeFields(b, c, Fields{"RedundancyZoneTag": Unsupported, "DisableUpgradeMigration": Unsupported, "UpgradeVersionTag": Unsupported})
+	return DecodeFields(b, c, Fields{
+		"RedundancyZoneTag": Unsupported, "DisableUpgradeMigration": Unsupported, "UpgradeVersionTag": Unsupported,
+	})
 }
 
 // ServerHealth describes one server in the response to /v1/operator/autopilot/health.

@@ -118,26 +118,29 @@ type CheckDefinition struct {
 // Script, Args, HTTP, TCP, UDP, GRPC, H2PING and AliasService must be set. AliasNode
 // may be used with or instead of AliasService.
 type Probe struct {
-	Script        string              `json:",omitempty"`                  // a shell command line, as in early Consul versions
-	Args          []string            `json:",omitempty"`                  // a command, run without a shell
-	Container     string              `json:"DockerContainerID,omitempty"` // the container in which Args or Script run
-	Shell         string              `json:",omitempty"`                  // shell for a Script in a container; defaults to /bin/sh
-	HTTP          string              `json:",omitempty"`                  // a URL
-	Method        string              `json:",omitempty"`
-	Header        map[string][]string `json:",omitempty"`
-	Body          string              `json:",omitempty"`
-	NoRedirect    bool                `json:"DisableRedirects,omitempty"` // treat a redirect as the result instead of following it
-	TCP           string              `json:",omitempty"`                 // host:port
-	TCPUseTLS     bool                `json:",omitempty"`
-	UDP           string              `json:",omitempty"` // host:port
-	GRPC          string              `json:",omitempty"` // host:port[/service]
-	GRPCUseTLS    bool                `json:",omitempty"`
-	H2PING        string              `json:",omitempty"` // host:port
-	H2PingUseTLS  *bool               `json:",omitempty"` // nil means true
-	TLSServerName string              `json:",omitempty"`
-	TLSSkipVerify bool                `json:",omitempty"`
-	AliasNode     string              `json:",omitempty"`
-	AliasService  string              `json:",omitempty"`
+	// a shell command line, as in early Consul versions
+	Script    string   `json:",omitempty"`
+	Args      []string `json:",omitempty"`                  // a command, run without a shell
+	Container string   `json:"DockerContainerID,omitempty"` // the container in which Args or Script run
+	// shell for a Script in a container; defaults to /bin/sh
+	Shell  string              `json:",omitempty"`
+	HTTP   string              `json:",omitempty"` // a URL
+	Method string              `json:",omitempty"`
+	Header map[string][]string `json:",omitempty"`
+	Body   string              `json:",omitempty"`
+	// treat a redirect as the result instead of following it
+	NoRedirect    bool   `json:"DisableRedirects,omitempty"`
+	TCP           string `json:",omitempty"` // host:port
+	TCPUseTLS     bool   `json:",omitempty"`
+	UDP           string `json:",omitempty"` // host:port
+	GRPC          string `json:",omitempty"` // host:port[/service]
+	GRPCUseTLS    bool   `json:",omitempty"`
+	H2PING        string `json:",omitempty"` // host:port
+	H2PingUseTLS  *bool  `json:",omitempty"` // nil means true
+	TLSServerName string `json:",omitempty"`
+	TLSSkipVerify bool   `json:",omitempty"`
+	AliasNode     string `json:",omitempty"`
+	AliasService  string `json:",omitempty"`
 }
 
 // Schedule specifies when a check runs or, for a TTL check, when an update is due.
@@ -169,7 +172,9 @@ func (d *ServiceDefinition) UnmarshalJSON(b []byte) error {
 		"ProxyDestination": nil, "Native": nil, // from early versions of the service mesh
 	})
 	// Some clients send an empty check for a service without checks.
-	d.Checks = slices.DeleteFunc(slices.Insert(d.Checks, 0, singleCheck...), func(c CheckDefinition) bool { return reflect.ValueOf(&c).Elem().IsZero() })
+	d.Checks = slices.DeleteFunc(slices.Insert(d.Checks, 0, singleCheck...), func(c CheckDefinition) bool {
+		return reflect.ValueOf(&c).Elem().IsZero()
+	})
 	if len(d.Checks) == 0 {
 		d.Checks = nil
 	}

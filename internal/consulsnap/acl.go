@@ -17,7 +17,8 @@ func (r *reader) readACL() {
 	for _, k := range []struct {
 		kind kind
 		read func(fields)
-	}{{policyKind, r.readPolicy}, {roleKind, r.readRole}, {methodKind, r.readMethod}, {bindingKind, r.readBinding}, {tokenKind, r.readToken}} {
+	}{{policyKind, r.readPolicy}, {roleKind, r.readRole}, {methodKind, r.readMethod}, {bindingKind,
+		r.readBinding}, {tokenKind, r.readToken}} {
 		for _, record := range r.records[k.kind] {
 			if f := decode(record); !r.skipForeign(f, f.str("Name")) {
 				k.read(f)
@@ -134,7 +135,8 @@ func (r *reader) checkBinding(b *acl.BindingRule) {
 	}
 	if _, err := login.MatchesSelector(method, b.Selector, method.Example()); err != nil {
 		r.note(b.ID, "ACL binding rule cannot be evaluated, so every login with %s is denied until it is updated: %v", m.Name, err)
-	} else if err := b.Bind(new(acl.Token), r.state.ACL, "dc1", method.Example().Values); err != nil { // any datacenter will do
+	} else if err := b.Bind(new(acl.Token), r.state.ACL, "dc1", method.Example().Values); err != nil {
+		// any datacenter will do
 		r.note(b.ID, "ACL binding rule cannot be evaluated, so the logins with %s that it selects are denied until it is updated: %v", m.Name, err)
 	}
 }
@@ -142,7 +144,8 @@ func (r *reader) checkBinding(b *acl.BindingRule) {
 func (r *reader) readToken(f fields) {
 	t, op := &acl.Token{CreateTime: f.time("CreateTime"), ExpirationTime: f.time("ExpirationTime")}, acl.OpCreate
 	f.decodeInto(t)
-	t.Policies, t.Roles = acl.CurrentLinks[*acl.Policy](r.state.ACL, t.Policies), acl.CurrentLinks[*acl.Role](r.state.ACL, t.Roles)
+	t.Policies = acl.CurrentLinks[*acl.Policy](r.state.ACL, t.Policies)
+	t.Roles = acl.CurrentLinks[*acl.Role](r.state.ACL, t.Roles)
 	if t.AccessorID == acl.AnonymousID {
 		op = acl.OpUpdate
 	}

@@ -92,7 +92,9 @@ func (r *reader) readService(n *node, f fields) {
 		a := s.nested("TaggedAddresses").nested(name)
 		service.TaggedAddresses[name] = catalog.ServiceAddress{Address: a.str("Address"), Port: a.int("Port")}
 	}
-	r.register("service", id, catalog.Registration{Node: catalog.Node{Node: n.name}, SkipNodeUpdate: true, Service: &service})
+	r.register("service", id, catalog.Registration{
+		Node: catalog.Node{Node: n.name}, SkipNodeUpdate: true, Service: &service,
+	})
 }
 
 func (r *reader) readCheck(n *node, f fields) {
@@ -105,11 +107,13 @@ func (r *reader) readCheck(n *node, f fields) {
 		id = FailedCheckID
 		r.note(n.name, "node had failed: it stays unhealthy until its agent joins")
 	}
-	r.register("check", id, catalog.Registration{Node: catalog.Node{Node: n.name}, SkipNodeUpdate: true, Checks: []catalog.Check{{
-		Node: n.name, CheckID: id, Name: c.str("Name"), Status: c.str("Status"), Notes: c.str("Notes"),
-		Output: truncate(c.str("Output"), catalog.MaxOutput), ServiceID: c.str("ServiceID"), Type: c.str("Type"),
-		Interval: c.str("Interval"), Timeout: c.str("Timeout"), Definition: checkDefinitionJSON(c.nested("Definition")),
-	}}})
+	r.register("check", id, catalog.Registration{Node: catalog.Node{Node: n.name},
+		SkipNodeUpdate: true, Checks: []catalog.Check{{
+			Node: n.name, CheckID: id, Name: c.str("Name"), Status: c.str("Status"), Notes: c.str("Notes"),
+			Output: truncate(c.str("Output"), catalog.MaxOutput), ServiceID: c.str("ServiceID"), Type: c.str("Type"),
+			Interval: c.str("Interval"), Timeout: c.str("Timeout"),
+			Definition: checkDefinitionJSON(c.nested("Definition")),
+		}}})
 }
 
 // truncate shortens s to at most limit bytes without splitting a character.

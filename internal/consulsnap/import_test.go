@@ -47,7 +47,8 @@ func TestUnusableAuthMethodIsReported(t *testing.T) {
 		r := newACLReader()
 		r.readMethod(fields{"Name": "m", "Type": "jwt", "Config": map[string]any{"JWKSURL": "https://issuer.test", c.key: c.value}})
 		m := acl.Get[*acl.AuthMethod](r.state.ACL, "m", nil)
-		if m == nil || !strings.Contains(string(m.Config), c.stored) || !strings.Contains(fmt.Sprint(r.notes), c.note) || c.note == "" && len(r.notes) > 0 {
+		if m == nil || !strings.Contains(string(m.Config), c.stored) || !strings.Contains(fmt.Sprint(r.notes), c.note) ||
+			c.note == "" && len(r.notes) > 0 {
 			t.Errorf("%+v: stored %+v, notes %v", c, m, r.notes)
 		}
 	}

@@ -63,8 +63,9 @@ func Read(saved []byte) (*State, error) {
 	for _, record := range records[autopilotKind] {
 		f := decode(record)
 		r.state.Autopilot = &state.AutopilotConfig{
-			CleanupDeadServers: f.boolean("CleanupDeadServers"), LastContactThreshold: f.duration("LastContactThreshold"),
-			MaxTrailingLogs: f.uint("MaxTrailingLogs"), MinQuorum: f.uint("MinQuorum"),
+			CleanupDeadServers:   f.boolean("CleanupDeadServers"),
+			LastContactThreshold: f.duration("LastContactThreshold"),
+			MaxTrailingLogs:      f.uint("MaxTrailingLogs"), MinQuorum: f.uint("MinQuorum"),
 			ServerStabilizationTime: f.duration("ServerStabilizationTime"),
 		}
 	}

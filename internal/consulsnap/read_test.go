@@ -130,7 +130,8 @@ func compareCatalog(t *testing.T, s *State, want apiResponses) {
 				t.Error(err)
 			}
 		}
-		if got.Status != c.Status || !strings.HasPrefix(c.Output, got.Output) || !cmp.Equal(definition, c.Definition, cmpopts.EquateEmpty()) {
+		if got.Status != c.Status || !strings.HasPrefix(c.Output, got.Output) ||
+			!cmp.Equal(definition, c.Definition, cmpopts.EquateEmpty()) {
 			t.Errorf("check %s on %s = %+v, want %+v", c.CheckID, c.Node, got, c)
 		}
 	}
@@ -162,7 +163,10 @@ func TestInvalidStateIsRejected(t *testing.T) {
 	if _, err := Read(state); err != nil {
 		t.Errorf("Read(minimal state) = %v, want nil", err)
 	}
-	for _, bad := range [][]byte{nil, []byte("praetor"), state[:len(state)-1], append(bytes.Clone(state), 2, 0xc0), append(bytes.Clone(state), 2, 0xc1), append(bytes.Clone(state), 2, 0xdb, 0xff)} {
+	for _, bad := range [][]byte{
+		nil, []byte("praetor"), state[:len(state)-1], append(bytes.Clone(state), 2, 0xc0), append(bytes.Clone(state), 2, 0xc1),
+		append(bytes.Clone(state), 2, 0xdb, 0xff),
+	} {
 		if _, err := Read(bad); err == nil {
 			t.Errorf("Read(%q) succeeded, want an error", bad)
 		}

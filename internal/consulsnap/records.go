@@ -87,7 +87,8 @@ func splitRecords(state []byte) (index uint64, records map[kind][][]byte, err er
 		m.err = errShort
 	}
 	if m.err != nil {
-		return 0, nil, fmt.Errorf("consul: the state is corrupt at byte %d of %d: %w", len(state)-len(m.b), len(state), m.err)
+		return 0, nil, fmt.Errorf("consul: the state is corrupt at byte %d of %d: %w",
+			len(state)-len(m.b), len(state), m.err)
 	}
 	return fields(header).uint("LastIndex"), records, nil
 }

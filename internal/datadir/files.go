@@ -81,7 +81,8 @@ var (
 		Safe, "the service must be registered again"})
 	Checks = declare(Kind{"checks/*", anyAgent, "a check registered over HTTP, and its token", "JSON, version 1",
 		Safe, "the check must be registered again"})
-	Maintenance = declare(Kind{"maintenance/*", anyAgent, "maintenance mode of the node or a service", "JSON, version 1",
+	Maintenance = declare(Kind{"maintenance/*", anyAgent, "maintenance mode of the node or a service",
+		"JSON, version 1",
 		Safe, "maintenance mode ends"})
 	Reports = declare(Kind{"reports.json", anyAgent, "the state of TTL checks", "JSON",
 		Safe, "the checks start from their initial state"})

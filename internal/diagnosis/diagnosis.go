@@ -37,7 +37,9 @@ func Diagnose(in Input) apitypes.ClusterStatus {
 		Quorum: in.Quorum(), Refusal: in.refusal(),
 		FailedNodes: []apitypes.Failure{}, UnhealthyNodes: []apitypes.Failure{}, Services: []apitypes.ServiceStatus{},
 		NoCatalog: in.Catalog == nil,
-		Filtered:  !in.Caller.May(acl.AllNodes) || !in.Caller.May(acl.Request{Resource: acl.Service, Access: acl.Read, Name: in.Service, Tree: in.Service == ""}),
+		Filtered: !in.Caller.May(acl.AllNodes) || !in.Caller.May(acl.Request{
+			Resource: acl.Service, Access: acl.Read, Name: in.Service, Tree: in.Service == "",
+		}),
 	}
 	s.Stale = !s.Quorum.OK
 	if in.Caller.May(acl.Node.Read(in.Self)) {
@@ -92,8 +94,11 @@ func (in *Input) addNodes(s *apitypes.ClusterStatus) {
 	}
 	if !s.Quorum.OK { // only a leader records failures in the catalog
 		for _, m := range in.Members {
-			if f := nodes[m.Name]; m.State == swim.Dead && f.Status != apitypes.InMaintenance && f.CheckID != catalog.SerfHealth {
-				nodes[m.Name] = apitypes.Failure{Node: m.Name, CheckID: catalog.SerfHealth, Status: catalog.Critical, Reason: nodeFailed}
+			if f := nodes[m.Name]; m.State == swim.Dead && f.Status != apitypes.InMaintenance &&
+				f.CheckID != catalog.SerfHealth {
+				nodes[m.Name] = apitypes.Failure{
+					Node: m.Name, CheckID: catalog.SerfHealth, Status: catalog.Critical, Reason: nodeFailed,
+				}
 			}
 		}
 	}
@@ -216,7 +221,8 @@ func compareStatuses(a, b string) int {
 // compareFailures puts the worst failure first, and among equals the oldest. A failure
 // of unknown age predates the history, so it counts as the oldest.
 func compareFailures(a, b apitypes.Failure) int {
-	return cmp.Or(compareStatuses(a.Status, b.Status), a.Since.Compare(b.Since), cmp.Compare(a.Node, b.Node), cmp.Compare(a.ServiceID, b.ServiceID))
+	return cmp.Or(compareStatuses(a.Status, b.Status), a.Since.Compare(b.Since),
+		cmp.Compare(a.Node, b.Node), cmp.Compare(a.ServiceID, b.ServiceID))
 }
 
 // compareServices orders services by the share of their instances that is critical, then
@@ -241,7 +247,9 @@ func Reason(output string) string {
 			output = "HTTP " + strings.Replace(output, " Output: ", ": ", 1)
 		}
 	}
-	line := []rune(strings.Join(strings.FieldsFunc(output, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " "))
+	line := []rune(strings.Join(strings.FieldsFunc(output, func(r rune) bool {
+		return r == ' ' || !unicode.IsPrint(r)
+	}), " "))
 	if len(line) > maxReason {
 		return string(line[:maxReason-3]) + "..."
 	}

@@ -54,13 +54,18 @@ func TestQuorum(t *testing.T) {
 		{cluster("s1", "alive dead"), "warning", "2 of 3 servers reachable, 2 needed; s2 failed", ""},
 		{cluster("s1", "alive silent"), "warning", "2 of 3 servers reachable, 2 needed; s2 not responding to the leader", ""},
 		{cluster("", "dead dead"), "critical", "1 of 3 servers reachable, 2 needed; s1 and s2 failed", "restart the missing"},
-		{cluster("", "absent left"), "critical", "1 of 3 servers reachable, 2 needed; s2 left; 10.0.0.1:8300 not seen by gossip", "restart the missing"},
-		{cluster("", "wiped dead"), "critical", "1 of 3 servers reachable, 2 needed; s2 failed; s1 lost the Raft log", "restart the missing"},
-		{cluster("", "wiped wiped"), "critical", "1 of 3 servers reachable, 2 needed; s1 and s2 lost the Raft log", "restore the raft directories"},
-		{cluster("", "alive dead"), "critical", "no leader, but gossip reports 2 of 3 servers reachable, 2 needed; s2 failed", "server port"},
+		{cluster("", "absent left"), "critical", "1 of 3 servers reachable, 2 needed; s2 left; 10.0.0.1:8300 not seen by gossip",
+			"restart the missing"},
+		{cluster("", "wiped dead"), "critical", "1 of 3 servers reachable, 2 needed; s2 failed; s1 lost the Raft log",
+			"restart the missing"},
+		{cluster("", "wiped wiped"), "critical", "1 of 3 servers reachable, 2 needed; s1 and s2 lost the Raft log",
+			"restore the raft directories"},
+		{cluster("", "alive dead"), "critical", "no leader, but gossip reports 2 of 3 servers reachable, 2 needed; s2 failed",
+			"server port"},
 		{forming, "critical", "not bootstrapped yet: 2 of 3 servers reachable, 3 needed", "start the remaining"},
 		{asClient(cluster("", "dead dead")), "critical", "1 of 3 servers reachable, 2 needed; s1 and s2 failed", "restart the missing"},
-		{asClient(cluster("", "foreign left")), "critical", "no server responded, but gossip reports 1 of 1 server reachable, 1 needed", "server port"},
+		{asClient(cluster("", "foreign left")), "critical", "no server responded, but gossip reports 1 of 1 server reachable, 1 needed",
+			"server port"},
 		{Cluster{IsClient: true}, "critical", "no server is known", "praetor join"},
 	} {
 		s := Diagnose(Input{Cluster: c.cluster, Catalog: catalog.New()})
@@ -76,7 +81,9 @@ func newCatalog(t *testing.T, instances ...string) *catalog.State {
 	txn := catalog.New().Txn()
 	for i, instance := range instances {
 		words := strings.Fields(instance)
-		r := catalog.Registration{Node: catalog.Node{Node: words[1], Address: "10.0.1.1"}, Service: &catalog.Service{ID: words[0], Service: words[0]}}
+		r := catalog.Registration{
+			Node: catalog.Node{Node: words[1], Address: "10.0.1.1"}, Service: &catalog.Service{ID: words[0], Service: words[0]},
+		}
 		for _, word := range words[2:] {
 			id, status, _ := strings.Cut(word, "=")
 			c := catalog.Check{Node: words[1], CheckID: id, ServiceID: words[0], Status: status, Output: id + " failed", Notes: "planned"}

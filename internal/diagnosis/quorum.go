@@ -64,7 +64,9 @@ func isReachable(state string) bool {
 
 // Quorum returns the part of the diagnosis that concerns the servers.
 func (in *Input) Quorum() apitypes.Quorum {
-	q := apitypes.Quorum{OK: in.Leader != "", Leader: string(in.Leader), Failed: []string{}, Servers: []apitypes.QuorumServer{}}
+	q := apitypes.Quorum{
+		OK: in.Leader != "", Leader: string(in.Leader), Failed: []string{}, Servers: []apitypes.QuorumServer{},
+	}
 	servers, expected := in.servers()
 	slices.SortFunc(servers, func(a, b apitypes.QuorumServer) int { return cmp.Compare(a.Name, b.Name) })
 	empty := 0
@@ -224,9 +226,11 @@ func (in *Input) explain(q apitypes.Quorum, bootstrapping bool, empty int) (summ
 	case !in.IsClient && len(in.Config.Voters) == 0:
 		return "this server is not in a cluster yet", "join it to one, or bootstrap one with -bootstrap-expect"
 	case q.Reachable >= q.Needed && in.IsClient:
-		return "no server responded, but gossip reports " + summary, "the servers may have just failed; otherwise, check that this agent can reach their server port"
+		return "no server responded, but gossip reports " +
+			summary, "the servers may have just failed; otherwise, check that this agent can reach their server port"
 	case q.Reachable >= q.Needed:
-		return "no leader, but gossip reports " + summary, "a server may have just failed; if this lasts, check that the servers can reach each other's server port, and read their logs"
+		return "no leader, but gossip reports " +
+			summary, "a server may have just failed; if this lasts, check that the servers can reach each other's server port, and read their logs"
 	case q.Voters-empty < q.Needed:
 		return summary, "restore the raft directories of the servers that lost their logs, or read " + RecoveryDocs
 	}

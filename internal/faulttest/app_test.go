@@ -60,7 +60,9 @@ func (h *externalHost) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (h *externalHost) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 	r := new(dns.Msg).SetReply(q)
-	r.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: q.Question[0].Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.ParseIP(recursedAddress)}}
+	r.Answer = []dns.RR{
+		&dns.A{Hdr: dns.RR_Header{Name: q.Question[0].Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.ParseIP(recursedAddress)},
+	}
 	switch label, _, _ := strings.Cut(q.Question[0].Name, "."); label {
 	case "missing":
 		r.Answer, r.Rcode = nil, dns.RcodeNameError

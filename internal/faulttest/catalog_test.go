@@ -20,7 +20,8 @@ const propagationTimeout = 5 * time.Second
 func (u *user) registerInstances(service string) {
 	for i, status := range []string{"passing", "warning", "critical"} {
 		u.put("catalog/register", object{
-			"Node": fmt.Sprint(service, i+1), "Address": fmt.Sprint("192.0.2.", i+1), "NodeMeta": object{"rack": "aab"[i : i+1], "of": service},
+			"Node": fmt.Sprint(service, i+1), "Address": fmt.Sprint("192.0.2.", i+1),
+			"NodeMeta": object{"rack": "aab"[i : i+1], "of": service},
 			"Service": object{"Service": service, "Port": i + 1, "Tags": [][]string{{"x", "y"}, {"x"}, {"y"}}[i],
 				"Meta": object{"n": fmt.Sprint(i + 1)}, "Weights": object{"Passing": 5, "Warning": 2}},
 			"Checks": []object{{"CheckID": "c", "ServiceID": service, "Status": status}},
@@ -68,7 +69,8 @@ func externalNodes(u *user) {
 		u.dig("y."+s+".service", dns.TypeSRV).wantBody(fmt.Sprintf("1 5 1 %s1.node.%s.consul.", s, u.dc.name))
 		u.dig(s+"3.node", dns.TypeA).wantBody("192.0.2.3")
 	})
-	u.watch("health/service/"+s+"?passing", func() { u.setCheck(s+"3", s, "passing") }).wantField("*.Node.Address", "192.0.2.1", "192.0.2.3")
+	u.watch("health/service/"+s+"?passing", func() { u.setCheck(s+"3", s, "passing") }).
+		wantField("*.Node.Address", "192.0.2.1", "192.0.2.3")
 	u.watch(pick(u.rng, "health/checks/"+s, "health/node/"+s+"2", "health/service/"+s), func() {
 		u.put("catalog/deregister", object{"Node": s + "2", "CheckID": "c"})
 	})
@@ -127,7 +129,8 @@ func cachedReads(u *user) {
 	}
 	u.setCheck(s+"2", s, "passing")
 	if u.rng.IntN(2) == 0 {
-		reader.withHeader("Cache-Control", pick(u.rng, "must-revalidate", "max-age=0")).get(path+"&passing").wantField("*.Service.Port", 1, 2)
+		reader.withHeader("Cache-Control", pick(u.rng, "must-revalidate", "max-age=0")).get(path+"&passing").
+			wantField("*.Service.Port", 1, 2)
 	}
 	u.eventually(time.Minute, func() { reader.get(path+"&passing").wantField("*.Service.Port", 1, 2) })
 	u.sleep(randomDuration(u.rng, 0, 20*time.Second))
@@ -171,8 +174,11 @@ func remoteDiscovery(u *user) {
 	s, remote := u.uniqueName("remote"), u.inDC(u.otherDC()).withLocalAgents()
 	local := u.withLocalAgents()
 	remote.put("catalog/register", object{"Node": s, "Address": "192.0.2.5", "TaggedAddresses": object{"wan": "198.51.100.5"},
-		"Service": object{"Service": s, "Port": 80, "Tags": []string{"x"}, "TaggedAddresses": object{"wan": object{"Address": "198.51.100.5", "Port": 81}}},
-		"Check":   object{"CheckID": "c", "ServiceID": s, "Status": "passing"}})
+		"Service": object{
+			"Service": s, "Port": 80, "Tags": []string{"x"},
+			"TaggedAddresses": object{"wan": object{"Address": "198.51.100.5", "Port": 81}},
+		},
+		"Check": object{"CheckID": "c", "ServiceID": s, "Status": "passing"}})
 	remote.get("catalog/service/"+s).wantField("*.Address", "192.0.2.5")
 	local.get("catalog/service/" + s).wantBody("[]")
 	local.get("catalog/service/"+s+"?dc="+remote.dc.name).wantField("*.Address", "198.51.100.5").wantField("*.ServicePort", 81)
@@ -181,9 +187,12 @@ func remoteDiscovery(u *user) {
 		u.failf("%v; want an error for an unknown datacenter", r)
 	}
 	failover := pick(u.rng, object{"NearestN": 1}, object{"Datacenters": []string{"nowhere", remote.dc.name}})
-	local.do("POST", "query", object{"Name": s, "Token": u.secret, "Service": object{"Service": s, "Tags": []string{"x"}, "Failover": failover}}).wantOK()
+	local.do("POST", "query", object{
+		"Name": s, "Token": u.secret, "Service": object{"Service": s, "Tags": []string{"x"}, "Failover": failover},
+	}).wantOK()
 	u.eventually(propagationTimeout, func() {
-		local.withToken("").get("query/"+s+"/execute").wantField("Datacenter", remote.dc.name).wantField("Nodes.*.Node.Address", "198.51.100.5")
+		local.withToken("").get("query/"+s+"/execute").wantField("Datacenter", remote.dc.name).
+			wantField("Nodes.*.Node.Address", "198.51.100.5")
 		local.dig(s+".query", dns.TypeA).wantBody("198.51.100.5")
 		local.dig(s+".service."+remote.dc.name+".consul.", dns.TypeA).wantBody("198.51.100.5")
 		local.dig(s+".node."+remote.dc.name+".consul.", dns.TypeA).wantBody("198.51.100.5")
@@ -191,12 +200,15 @@ func remoteDiscovery(u *user) {
 	})
 	// Each pair is a request path and the response field that must hold the WAN
 	// address.
-	translated := pick(u.rng, [2]string{"catalog/nodes?filter=Node==`" + s + "`&", "*.Address"}, [2]string{"catalog/node/" + s + "?", "Node.Address"},
+	translated := pick(u.rng, [2]string{"catalog/nodes?filter=Node==`" + s + "`&", "*.Address"},
+		[2]string{"catalog/node/" + s + "?", "Node.Address"},
 		[2]string{"catalog/node-services/" + s + "?", "Node.Address"}, [2]string{"health/service/" + s + "?cached&", "*.Node.Address"})
 	local.get(translated[0]+"dc="+remote.dc.name).wantField(translated[1], "198.51.100.5")
 	remoteSession(local, remote.dc)
 	remote.setCheck(s, s, "critical")
-	local.do("POST", "query", object{"Name": s + "-any", "Service": object{"Service": s, "OnlyPassing": true, "IgnoreCheckIDs": []string{"c"}, "Failover": failover}}).wantOK()
+	local.do("POST", "query", object{
+		"Name": s + "-any", "Service": object{"Service": s, "OnlyPassing": true, "IgnoreCheckIDs": []string{"c"}, "Failover": failover},
+	}).wantOK()
 	u.eventually(time.Minute, func() { local.get("query/"+s+"-any/execute").wantField("Nodes.#", 1) })
 	u.eventually(time.Minute, func() {
 		local.dig(s+".service."+remote.dc.name+".consul.", dns.TypeA).wantStatus(404)

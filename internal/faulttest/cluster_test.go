@@ -252,7 +252,8 @@ func (n *node) installCertificates() {
 	}
 	cert, key, err := pki.Encode(issueCert(n.cas[len(n.cas)-1], name, n.addr.AsSlice()))
 	panicOnError(err)
-	file := fmt.Sprint("cert", len(n.cas)*int(n.seed%2)) // on odd seeds a renewal uses new file names; on even seeds it overwrites the files
+	// on odd seeds a renewal uses new file names; on even seeds it overwrites the files
+	file := fmt.Sprint("cert", len(n.cas)*int(n.seed%2))
 	n.config["ports"] = object{"http": -1, "https": 8501}
 	n.config["tls"] = object{
 		"defaults": object{

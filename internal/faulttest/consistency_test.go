@@ -265,7 +265,9 @@ func writeBaseline(u *user) {
 	u.put("catalog/register", object{"Node": "baseline", "Address": baselineAddress, "Service": object{"Service": "baseline", "Port": 80}})
 	u.put("catalog/register", object{"Node": "baseline", "SkipNodeUpdate": true, "Service": object{"Service": "only-" + u.dc.name}})
 	u.do("POST", "query", object{"Name": "baseline", "Service": object{"Service": "baseline"}}).wantOK()
-	u.do("POST", "query", object{"Name": "failover", "Service": object{"Service": "only-" + u.otherDC().name, "Failover": object{"NearestN": 1}}}).wantOK()
+	u.do("POST", "query", object{
+		"Name": "failover", "Service": object{"Service": "only-" + u.otherDC().name, "Failover": object{"NearestN": 1}},
+	}).wantOK()
 }
 
 // otherDC returns the other datacenter, or the user's own if there is only one.

@@ -37,7 +37,8 @@ func rebuildDatacenter(in *incident) {
 		}
 		in.sleep(10 * time.Second)
 		in.expectNoWrites(in.dc)
-		if r := operator.copyWith(func(v *user) { v.dc = in.dc }).send("GET", "kv/ready", nil); !strings.Contains(r.body, "operator datacenter accept") {
+		if r := operator.copyWith(func(v *user) { v.dc = in.dc }).send("GET", "kv/ready", nil); !strings.Contains(r.body,
+			"operator datacenter accept") {
 			in.failf("%v; want an error that suggests the accept command", r)
 		}
 		in.logAction("  accept at %s", operator.via)

@@ -55,7 +55,9 @@ func resolveDuringOutage(in *incident) {
 	client, servers := in.dc.nodes[len(in.dc.nodes)-1], in.dc.servers
 	u, writer := in.viaAgent(client).withoutThinkTime().asserting(survivesOutage), in.viaAgent(in.leader)
 	for _, name := range []string{"known", "gone"} {
-		writer.put("catalog/register", object{"Node": "known", "Address": "192.0.2.7", "Service": object{"Service": name, "Tags": []string{"v1"}, "Port": 80}})
+		writer.put("catalog/register", object{
+			"Node": "known", "Address": "192.0.2.7", "Service": object{"Service": name, "Tags": []string{"v1"}, "Port": 80},
+		})
 	}
 	u.within(5*time.Second, func() { u.sendDNS("gone.service.consul.", dns.TypeA).wantOK() })
 	in.sleep(2 * time.Second)

@@ -24,7 +24,8 @@ var knownFailures = []knownFailure{}
 func (r *run) matchKnownFailure(v violation) *knownFailure {
 	for i, k := range knownFailures {
 		injected := slices.ContainsFunc(r.injected, func(name string) bool { return strings.Contains(name, k.triggerFault) })
-		if injected && regexp.MustCompile(k.detailPattern).MatchString(v.detail) && (k.affects == nil || k.affects(r.layout)) && (k.invariants == nil || slices.Contains(k.invariants, v.invariant)) {
+		if injected && regexp.MustCompile(k.detailPattern).MatchString(v.detail) && (k.affects == nil || k.affects(r.layout)) &&
+			(k.invariants == nil || slices.Contains(k.invariants, v.invariant)) {
 			return &knownFailures[i]
 		}
 	}

@@ -21,7 +21,8 @@ func singleKey(u *user) {
 	u.put(fmt.Sprint(key, "?cas=", index), "two").wantBody("true")
 	u.delete(fmt.Sprint(key, "?cas=", index)).wantBody("false")
 	u.delete(key + "?cas=0").wantBody("false")
-	r = u.get(key+"?consistent").wantField("0.CreateIndex", index).wantField("0.Flags", 0).wantHeader("X-Consul-Effective-Consistency", "consistent")
+	r = u.get(key+"?consistent").wantField("0.CreateIndex", index).wantField("0.Flags", 0).wantHeader("X-Consul-Effective-Consistency",
+		"consistent")
 	u.put(key+"-sibling", "kept")
 	u.watch(key, func() { u.delete(fmt.Sprint(key, "?cas=", r.number("0.ModifyIndex"))).wantBody("true") }).wantStatus(404)
 	u.delete(key).wantBody("true")
@@ -49,10 +50,13 @@ func keyTree(u *user) {
 	}
 	index := u.get("kv/" + prefix + "?keys").index()
 	r = u.get(fmt.Sprint("kv/", prefix, "?keys&wait=2s&index=", index)).wantOK()
-	if elapsed := r.received.Sub(r.sent); u.isStableSince(r.sent) && (elapsed < 2*time.Second || elapsed > 3*time.Second || r.index() != index) {
+	if elapsed := r.received.Sub(r.sent); u.isStableSince(r.sent) &&
+		(elapsed < 2*time.Second || elapsed > 3*time.Second || r.index() != index) {
 		u.failf("%v; want the same index after 2 s", r)
 	}
-	u.asserting(durable).addPostcondition(nil, func(u *user) { u.get("kv/"+prefix+"?keys").wantField("*", prefix+"a", prefix+"bb", prefix+"c") })
+	u.asserting(durable).addPostcondition(nil, func(u *user) {
+		u.get("kv/"+prefix+"?keys").wantField("*", prefix+"a", prefix+"bb", prefix+"c")
+	})
 }
 
 // longWait sends blocking queries through several agents. The queries must be able to
@@ -94,13 +98,15 @@ func transaction(u *user) {
 	a, b, c := u.uniqueName("txn")+"/a", u.uniqueName("txn")+"/b", u.uniqueName("txn")+"/c/1"
 	txn := func(ops ...object) *response { return u.do("PUT", "txn", ops) }
 	r := txn(kvOp("set", a, "1", "Flags", 5), kvOp("cas", b, "2", "Index", 0), kvOp("set", c, ""), kvOp("get", a, ""))
-	index := r.wantOK().wantField("Results.3.KV.Value", encodeBase64("1")).wantField("Results.3.KV.Flags", 5).number("Results.0.KV.ModifyIndex")
+	index := r.wantOK().wantField("Results.3.KV.Value", encodeBase64("1")).wantField("Results.3.KV.Flags", 5).
+		number("Results.0.KV.ModifyIndex")
 	failing := pick(u.rng,
 		kvOp("check-index", b, "", "Index", index+1), kvOp("check-not-exists", b, ""), kvOp("cas", b, "", "Index", index-1),
 		kvOp("delete-cas", b, "", "Index", index-1), kvOp("get", a+"-missing", ""), kvOp("check-session", b, "", "Session", "nobody"))
 	txn(kvOp("delete", a, ""), failing).wantStatus(409).wantField("Errors.*.OpIndex", 1)
 	txn(kvOp("get-tree", u.uniqueName("txn"), "")).wantOK().wantField("Results.*.KV.ModifyIndex", index, index, index)
-	txn(kvOp("check-index", a, "", "Index", index), kvOp("delete-cas", b, "", "Index", index), kvOp("delete-tree", u.uniqueName("txn")+"/c", "")).wantOK()
+	txn(kvOp("check-index", a, "", "Index", index), kvOp("delete-cas", b, "", "Index", index),
+		kvOp("delete-tree", u.uniqueName("txn")+"/c", "")).wantOK()
 	txn(kvOp("get-or-empty", b, ""), kvOp("check-not-exists", c, "")).wantOK()
 	u.asserting(durable).addPostcondition(nil, func(u *user) { u.get("kv/"+u.uniqueName("txn")+"?recurse").wantField("*.Key", a) })
 }
@@ -109,10 +115,20 @@ func transaction(u *user) {
 func catalogTransaction(u *user) {
 	node, service := u.uniqueName("txnode"), u.uniqueName("txservice")
 	serviceOp := func(verb string, port int, index uint64) object {
-		return object{"Service": object{"Verb": verb, "Node": node, "Service": object{"ID": service, "Service": service, "Port": port, "ModifyIndex": index}}}
+		return object{
+			"Service": object{
+				"Verb": verb, "Node": node, "Service": object{"ID": service, "Service": service, "Port": port, "ModifyIndex": index},
+			},
+		}
 	}
 	checkOp := func(verb, status string, index uint64) object {
-		return object{"Check": object{"Verb": verb, "Check": object{"Node": node, "CheckID": "c", "Name": "c", "ServiceID": service, "Status": status, "ModifyIndex": index}}}
+		return object{
+			"Check": object{
+				"Verb": verb, "Check": object{
+					"Node": node, "CheckID": "c", "Name": "c", "ServiceID": service, "Status": status, "ModifyIndex": index,
+				},
+			},
+		}
 	}
 	nodeOp := func(verb, address string, index uint64) object {
 		return object{"Node": object{"Verb": verb, "Node": object{"Node": node, "Address": address, "ModifyIndex": index}}}
@@ -124,7 +140,8 @@ func catalogTransaction(u *user) {
 	u.do("PUT", "txn", []object{kvOp("set", node, ""), stale}).wantStatus(409)
 	u.get("kv/" + node).wantStatus(404)
 	u.put("txn", []object{serviceOp("cas", 2, index), checkOp("cas", "warning", index), nodeOp("cas", "192.0.2.8", index)})
-	u.get("health/service/"+service).wantField("0.Service.Port", 2).wantField("0.Checks.*.Status", "warning").wantField("0.Node.Address", "192.0.2.8")
+	u.get("health/service/"+service).wantField("0.Service.Port", 2).wantField("0.Checks.*.Status", "warning").
+		wantField("0.Node.Address", "192.0.2.8")
 	u.put("txn", []object{nodeOp("delete", "", 0)})
 	u.eventually(5*time.Second, func() { u.dig(service+".service", dns.TypeA).wantStatus(404) })
 }
@@ -132,7 +149,9 @@ func catalogTransaction(u *user) {
 // externalSession registers a node without an agent, and creates a session on it.
 func (u *user) externalSession(settings object) string {
 	settings["Node"], settings["NodeChecks"] = u.uniqueName("holder"), []string{"up"}
-	u.put("catalog/register", object{"Node": u.uniqueName("holder"), "Address": "192.0.2.2", "Check": object{"CheckID": "up", "Status": "passing"}})
+	u.put("catalog/register", object{
+		"Node": u.uniqueName("holder"), "Address": "192.0.2.2", "Check": object{"CheckID": "up", "Status": "passing"},
+	})
 	return u.put("session/create", settings).field("ID")
 }
 
@@ -144,7 +163,11 @@ func sessionLocks(u *user) {
 	second := u.externalSession(object{"Behavior": "delete", "LockDelay": "0s"})
 	u.get("session/info/"+first).wantField("*.Name", "first").wantField("*.Behavior", "release").wantField("*.LockDelay", 0)
 	u.get("session/node/"+u.uniqueName("holder")).wantField("#", 2)
-	u.put("catalog/register", object{"Node": key, "Address": "192.0.2.2", "Checks": []object{{"CheckID": "serfHealth", "Status": "passing"}, {"CheckID": "up", "Status": "passing"}}})
+	u.put("catalog/register", object{
+		"Node": key, "Address": "192.0.2.2", "Checks": []object{
+			{"CheckID": "serfHealth", "Status": "passing"}, {"CheckID": "up", "Status": "passing"},
+		},
+	})
 	if r := u.send("PUT", "session/create", object{"Node": key, "Checks": []string{"up"}}); r.status == 200 {
 		if r = u.get("session/info/" + r.field("ID")); r.field("#") == "1" && !strings.Contains(r.field("0.NodeChecks.*"), "serfHealth") {
 			u.failf("%v; want the legacy Checks field to add to serfHealth, not replace it", r)
@@ -154,7 +177,9 @@ func sessionLocks(u *user) {
 	u.put("kv/"+key+"?acquire="+first, "1").wantBody("true")
 	u.asserting(singleLockHolder).put("kv/"+key+"?acquire="+second, "2").wantBody("false")
 	u.asserting(singleLockHolder).put("kv/"+key+"?release="+second, "2").wantBody("false")
-	u.asserting(singleLockHolder).do("PUT", "txn", []object{kvOp(pick(u.rng, "lock", "unlock", "check-session"), key, "2", "Session", second)}).wantStatus(409)
+	u.asserting(singleLockHolder).do("PUT", "txn", []object{
+		kvOp(pick(u.rng, "lock", "unlock", "check-session"), key, "2", "Session", second),
+	}).wantStatus(409)
 	u.get("kv/"+key).wantField("0.Session", first).wantField("0.Value", encodeBase64("1")).wantField("0.LockIndex", 1)
 	u.watch("kv/"+key, pick(u.rng,
 		func() { u.put("kv/"+key+"?release="+first, "1").wantBody("true") },

@@ -33,7 +33,8 @@ func TestKubernetesLogin(t *testing.T) {
 		in.operator.setUp()
 		config := object{"Host": "http://" + in.external.addr.String(), "ServiceAccountJWT": "reviewer"}
 		logIn := in.bindServices("kubernetes", config, "serviceaccount.namespace == prod", "${serviceaccount.name}")
-		const account, renamed = "system:serviceaccount:prod:web", `{"metadata":{"annotations":{"consul.hashicorp.com/service-name":"www"}}}`
+		const account = "system:serviceaccount:prod:web"
+		const renamed = `{"metadata":{"annotations":{"consul.hashicorp.com/service-name":"www"}}}`
 		for _, c := range []struct {
 			authenticated bool
 			user          string

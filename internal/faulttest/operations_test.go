@@ -30,7 +30,8 @@ func inspectCluster(u *user) {
 	leader := strings.Trim(u.get("status/leader").wantOK().body, "\"\n")
 	u.get("status/peers").wantField("#", servers)
 	r := u.get("operator/raft/configuration").wantField("Servers.*.Voter", repeatWord("true", servers))
-	if i := slices.Index(strings.Fields(r.field("Servers.*.Leader")), "true"); i < 0 || strings.Fields(r.field("Servers.*.Address"))[i] != leader {
+	if i := slices.Index(strings.Fields(r.field("Servers.*.Leader")), "true"); i < 0 ||
+		strings.Fields(r.field("Servers.*.Address"))[i] != leader {
 		u.failf("%v; want %s as the leader", r, leader)
 	}
 	u.get("operator/autopilot/state").wantField("Voters.#", servers).wantField("FailureTolerance", (servers-1)/2).wantField("Healthy", true)
@@ -39,14 +40,17 @@ func inspectCluster(u *user) {
 	u.get("operator/usage").wantField("Usage.@", u.dc.name)
 	u.get("catalog/service/consul").wantField("*.Node", sortedNames(u.dc.servers)...)
 	u.withLocalAgents().get("catalog/datacenters").wantField("0", u.dc.name).wantField("#", len(u.dcs))
-	u.viaAgent(n).get("agent/self").wantField("Config.NodeName", n.name).wantField("Config.Datacenter", n.dc.name).wantField("Config.Server", n.server)
+	u.viaAgent(n).get("agent/self").wantField("Config.NodeName", n.name).wantField("Config.Datacenter", n.dc.name).
+		wantField("Config.Server", n.server)
 	u.viaAgent(n).get("agent/members").wantField("*.Name", sortedNames(u.dc.nodes)...)
 	if r := u.viaAgent(n).send("PUT", fmt.Sprint("agent/join/", u.external.addr), nil); r.status == 200 {
 		u.failf("%v; want an error because no agent runs at that address", r)
 	}
 	u.get("catalog/node/"+n.name).wantField("Node.Address", n.addr).wantField("Node.Datacenter", n.dc.name)
-	u.withLocalAgents().dig(must(dns.ReverseAddr(n.addr.String())), dns.TypePTR).wantBody(fmt.Sprintf("%s.node.%s.consul.", n.name, n.dc.name))
-	if r := u.viaAgent(u.pickRunning(u.dc.servers)).get("agent/members?wan"); !strings.Contains(r.wantOK().body, u.otherDC().servers[0].name+"."+u.otherDC().name) {
+	u.withLocalAgents().dig(must(dns.ReverseAddr(n.addr.String())), dns.TypePTR).
+		wantBody(fmt.Sprintf("%s.node.%s.consul.", n.name, n.dc.name))
+	if r := u.viaAgent(u.pickRunning(u.dc.servers)).get("agent/members?wan"); !strings.Contains(r.wantOK().body,
+		u.otherDC().servers[0].name+"."+u.otherDC().name) {
 		u.failf("%v; want the servers of all datacenters", r)
 	}
 }
@@ -56,10 +60,13 @@ func coordinates(u *user) {
 	s := u.uniqueName("near")
 	u.registerInstances(s)
 	for i, x := range []float64{0.001, 0.05, 0.01} {
-		u.put("coordinate/update", object{"Node": fmt.Sprint(s, i+1), "Coord": object{"Vec": []float64{x, 0, 0, 0, 0, 0, 0, 0}, "Error": 1, "Height": 0.0001}})
+		u.put("coordinate/update", object{
+			"Node": fmt.Sprint(s, i+1), "Coord": object{"Vec": []float64{x, 0, 0, 0, 0, 0, 0, 0}, "Error": 1, "Height": 0.0001},
+		})
 	}
 	start := time.Now()
-	u.preconditions = append(u.preconditions, func() bool { return u.isStableSince(start.Add(-time.Second)) }) // a new leader drops pending updates
+	// a new leader drops pending updates
+	u.preconditions = append(u.preconditions, func() bool { return u.isStableSince(start.Add(-time.Second)) })
 	u.eventually(syncTimeout, func() {
 		u.get("coordinate/node/"+s+"2").wantField("*.Coord.Vec.0", 0.05)
 		u.get("catalog/service/"+s+"?near="+s+"2").wantField("*.ServicePort", 2, 3, 1)
@@ -81,7 +88,8 @@ func httpDetails(u *user) {
 	} {
 		u.get("health/service/"+s+"?pretty&filter="+filter).wantField("*.Service.Port", ports...)
 	}
-	u.get("health/service/"+s).wantField("*.Service.Weights.Passing", 5, 5, 5).wantField("*.Node.Meta.rack", "a", "a", "b").wantField("2.Checks.0.ServiceTags.*", "y")
+	u.get("health/service/"+s).wantField("*.Service.Weights.Passing", 5, 5, 5).wantField("*.Node.Meta.rack", "a", "a", "b").
+		wantField("2.Checks.0.ServiceTags.*", "y")
 	u.get("internal/ui/services?filter=Service.Service==`"+s+"`").wantField("*.Name", s)
 	u.get("kv/" + s + "?stale&consistent").wantStatus(400)
 	u.do("PUT", "catalog/deregister", object{"Node": s + "1", "ServiceName": s}).wantStatus(400)
@@ -152,7 +160,9 @@ func aclObjects(u *user) {
 	u = u.inDC(u.dcs[0]).withLocalAgents().withoutThinkTime().asserting(authorized)
 	name := u.uniqueName("objects")
 	policy := u.createPolicy(name, aclRule("key:"+name+":read"))
-	role := u.put("acl/role", object{"Name": name, "Policies": policy, "NodeIdentities": []object{{"NodeName": name, "Datacenter": "dc1"}}}).field("ID")
+	role := u.put("acl/role", object{
+		"Name": name, "Policies": policy, "NodeIdentities": []object{{"NodeName": name, "Datacenter": "dc1"}},
+	}).field("ID")
 	token := u.put("acl/token", object{"Roles": []object{{"Name": name}},
 		"TemplatedPolicies": []object{{"TemplateName": "builtin/service", "TemplateVariables": object{"Name": name}}}})
 	secret, accessor := token.field("SecretID"), token.field("AccessorID")
@@ -163,11 +173,14 @@ func aclObjects(u *user) {
 	authzRequest := func(resource, access string) object {
 		return object{"Resource": resource, "Segment": name, "Access": access}
 	}
-	u.withToken(secret).do("POST", "internal/acl/authorize", []object{authzRequest("key", "read"), authzRequest("key", "write"), authzRequest("node", "write"), authzRequest("service", "write")}).
+	u.withToken(secret).do("POST", "internal/acl/authorize", []object{
+		authzRequest("key", "read"), authzRequest("key", "write"), authzRequest("node", "write"), authzRequest("service", "write"),
+	}).
 		wantField("*.Allow", true, false, true, true)
 	u.withToken(secret).get("acl/explain?resource=key&access=write&name="+name).wantField("Allow", false)
 	for _, r := range []*response{
-		u.send("PUT", "acl/token/"+accessor, object{"SecretID": u.random.UUID()}), u.send("PUT", "acl/token/"+accessor, object{"Local": true}),
+		u.send("PUT", "acl/token/"+accessor, object{"SecretID": u.random.UUID()}),
+		u.send("PUT", "acl/token/"+accessor, object{"Local": true}),
 		u.send("PUT", "acl/token", object{"SecretID": secret}), u.send("PUT", "acl/policy", object{"Name": name}),
 		u.send("PUT", "acl/token", object{"Policies": []object{{"Name": name + "-absent"}}}),
 	} {
@@ -178,7 +191,9 @@ func aclObjects(u *user) {
 
 	// If a policy change makes a key visible, ?changes must report the key.
 	u.put("kv/"+name+"/key", "")
-	u.put(fmt.Sprint("acl/policy/", policy[0]["ID"]), object{"Name": name, "Rules": aclRule("key_prefix:"+name+":list") + aclRule("key:"+name+"/key:deny")})
+	u.put(fmt.Sprint("acl/policy/", policy[0]["ID"]), object{
+		"Name": name, "Rules": aclRule("key_prefix:"+name+":list") + aclRule("key:"+name+"/key:deny"),
+	})
 	index := u.withToken(secret).get("kv/"+name+"?recurse&changes").wantField("Added.#", 0).index()
 	u.put(fmt.Sprint("acl/policy/", policy[0]["ID"]), object{"Name": name, "Rules": aclRule("key_prefix:" + name + ":list")})
 	u.withToken(secret).get(fmt.Sprint("kv/", name, "?recurse&changes&wait=1s&index=", index)).wantField("Added.*.Key", name+"/key")
@@ -187,7 +202,8 @@ func aclObjects(u *user) {
 // unreplicatedToken uses and deletes a token in the secondary datacenter before the
 // token can have been replicated there.
 func unreplicatedToken(u *user) {
-	primary, secondary := u.inDC(u.dcs[0]).withLocalAgents().withoutThinkTime(), u.inDC(u.dcs[1]).withLocalAgents().withoutThinkTime().asserting(authorized)
+	primary := u.inDC(u.dcs[0]).withLocalAgents().withoutThinkTime()
+	secondary := u.inDC(u.dcs[1]).withLocalAgents().withoutThinkTime().asserting(authorized)
 	for range 2 {
 		token := primary.put("acl/token", object{"Policies": []object{{"Name": "global-management"}}})
 		secondary.withToken(token.field("SecretID")).get("kv/" + baselineKey).wantOK()

@@ -55,17 +55,25 @@ var operations = []operation{
 	{required: "key:NAME:read", request: `PUT txn [{"KV":{"Verb":"get","Key":"NAME"}}]`, wantText: `"Value"`, noEffect: true},
 	{required: "key:NAME:read", request: `PUT txn [{"KV":{"Verb":"get-or-empty","Key":"NAME"}}]`, wantText: `"Value"`, noEffect: true},
 	{required: "key:NAME/new:write", request: `PUT txn [{"KV":{"Verb":"check-not-exists","Key":"NAME/new"}}]`, noEffect: true},
-	{required: "key_prefix:NAME:list key:NAME/sub:read", request: `PUT txn [{"KV":{"Verb":"get-tree","Key":"NAME"}}]`, wantText: "NAME/sub", noEffect: true},
-	{required: "key:NAME:write key:NAME/sub:write", request: `PUT txn [{"KV":{"Verb":"set","Key":"NAME"}},{"KV":{"Verb":"lock","Key":"NAME/sub","Session":"SESSION"}}]`},
-	{required: "key_prefix:NAME/t:write key:NAME/tree/leaf:write", request: `PUT txn [{"KV":{"Verb":"delete-tree","Key":"NAME/t"}}]`, noEffect: true},
+	{required: "key_prefix:NAME:list key:NAME/sub:read", request: `PUT txn [{"KV":{"Verb":"get-tree","Key":"NAME"}}]`,
+		wantText: "NAME/sub", noEffect: true},
+	{required: "key:NAME:write key:NAME/sub:write",
+		request: `PUT txn [{"KV":{"Verb":"set","Key":"NAME"}},{"KV":{"Verb":"lock","Key":"NAME/sub","Session":"SESSION"}}]`},
+	{required: "key_prefix:NAME/t:write key:NAME/tree/leaf:write",
+		request: `PUT txn [{"KV":{"Verb":"delete-tree","Key":"NAME/t"}}]`, noEffect: true},
 	{required: "node:NAME:write", request: `PUT txn [{"Node":{"Verb":"set","Node":{"Node":"NAME","Address":"192.0.2.8"}}}]`},
-	{required: "service:NAME:write service:NAME2:write", request: `PUT txn [{"Service":{"Verb":"set","Node":"NAME","Service":{"ID":"id","Service":"NAME2"}}}]`},
-	{required: "service:NAME:write", alternative: "node:NAME:write", request: `PUT txn [{"Service":{"Verb":"delete","Node":"NAME","Service":{"ID":"id"}}}]`},
-	{required: "service:NAME:write", alternative: "node:NAME:write", request: `PUT txn [{"Check":{"Verb":"delete","Check":{"Node":"NAME","CheckID":"of-service"}}}]`},
+	{required: "service:NAME:write service:NAME2:write",
+		request: `PUT txn [{"Service":{"Verb":"set","Node":"NAME","Service":{"ID":"id","Service":"NAME2"}}}]`},
+	{required: "service:NAME:write", alternative: "node:NAME:write",
+		request: `PUT txn [{"Service":{"Verb":"delete","Node":"NAME","Service":{"ID":"id"}}}]`},
+	{required: "service:NAME:write", alternative: "node:NAME:write",
+		request: `PUT txn [{"Check":{"Verb":"delete","Check":{"Node":"NAME","CheckID":"of-service"}}}]`},
 	{required: "node:NAME:write", request: `PUT txn [{"Node":{"Verb":"delete","Node":{"ID":"TOKEN","Node":"NAME2"}}}]`},
 	{required: "node:NAME:read", request: `PUT txn [{"Node":{"Verb":"get","Node":{"Node":"NAME"}}}]`, wantText: "192.0.2", noEffect: true},
-	{required: "service:NAME:read", request: `PUT txn [{"Service":{"Verb":"get","Node":"NAME","Service":{"ID":"id"}}}]`, wantText: `"Port"`, noEffect: true},
-	{required: "service:NAME:read", request: `PUT txn [{"Check":{"Verb":"get","Check":{"Node":"NAME","CheckID":"of-service"}}}]`, wantText: `"Status"`, noEffect: true},
+	{required: "service:NAME:read", request: `PUT txn [{"Service":{"Verb":"get","Node":"NAME","Service":{"ID":"id"}}}]`,
+		wantText: `"Port"`, noEffect: true},
+	{required: "service:NAME:read", request: `PUT txn [{"Check":{"Verb":"get","Check":{"Node":"NAME","CheckID":"of-service"}}}]`,
+		wantText: `"Status"`, noEffect: true},
 
 	{required: "session:NAME:write", request: `PUT session/create {"Node":"NAME","NodeChecks":[]}`},
 	{required: "session:NAME:write", request: "PUT session/renew/SESSION", noEffect: true},
@@ -75,8 +83,12 @@ var operations = []operation{
 	{required: "session:NAME:read", request: "GET session/list", wantText: "SESSION"},
 
 	{required: "node:NAME:write", request: `PUT catalog/register {"Node":"NAME","Address":"192.0.2.10"}`},
-	{required: "service:NAME:write service:NAME2:write", request: `PUT catalog/register {"Node":"NAME","SkipNodeUpdate":true,"Service":{"ID":"id","Service":"NAME2"}}`},
-	{required: "service:NAME:write", request: `PUT catalog/register {"Node":"NAME","SkipNodeUpdate":true,"Check":{"CheckID":"new","ServiceID":"id"}}`},
+	{required: "service:NAME:write service:NAME2:write",
+		request: `PUT catalog/register {"Node":"NAME","SkipNodeUpdate":true,"Service":{"ID":"id","Service":"NAME2"}}`},
+	{
+		required: "service:NAME:write",
+		request:  `PUT catalog/register {"Node":"NAME","SkipNodeUpdate":true,"Check":{"CheckID":"new","ServiceID":"id"}}`,
+	},
 	{required: "node:NAME:write", request: `PUT catalog/register {"Node":"NAME","SkipNodeUpdate":true,"Check":{"CheckID":"new"}}`},
 	{required: "node:NAME2:write", request: `PUT catalog/register {"Node":"NAME2","Address":"192.0.2.10","SkipNodeUpdate":true}`},
 	{required: "node:NAME:write", request: `PUT catalog/deregister {"Node":"NAME"}`},
@@ -93,7 +105,10 @@ var operations = []operation{
 	{required: "node:NAME:read service:NAME:read", request: "GET health/node/NAME", wantText: "of-service"},
 	{required: "node:NAME:read service:NAME:read", request: "GET health/checks/NAME", wantText: "of-service"},
 	{required: "node:NAME:read service:NAME:read", request: "GET health/state/passing?filter=Node==`NAME`", wantText: "of-service"},
-	{required: "node:NAME:write", request: `PUT coordinate/update {"Node":"NAME","Coord":{"Vec":[0,0,0,0,0,0,0,0],"Error":1,"Height":0.001}}`, noEffect: true},
+	{
+		required: "node:NAME:write",
+		request:  `PUT coordinate/update {"Node":"NAME","Coord":{"Vec":[0,0,0,0,0,0,0,0],"Error":1,"Height":0.001}}`, noEffect: true,
+	},
 
 	{required: "query:NAME2:write", request: `POST query {"Name":"NAME2","Service":{"Service":"s"}}`},
 	{required: "query:NAME:write query:NAME3:write", request: `PUT query/QUERY {"Name":"NAME3","Service":{"Service":"s"}}`},
@@ -177,8 +192,9 @@ func permissions(u *user) {
 func (u *user) createGuarded(name string) *strings.Replacer {
 	secret := u.random.UUID()
 	u.put("txn", []object{kvOp("set", name, "v"), kvOp("set", name+"/sub", "v")})
-	u.put("catalog/register", object{"Node": name, "ID": accessorOf(secret), "Address": "192.0.2.9", "Service": object{"ID": "id", "Service": name}, "Checks": []object{
-		{"CheckID": "of-node", "Status": "passing"}, {"CheckID": "of-service", "ServiceID": "id", "Status": "passing"}}})
+	u.put("catalog/register", object{"Node": name, "ID": accessorOf(secret), "Address": "192.0.2.9",
+		"Service": object{"ID": "id", "Service": name}, "Checks": []object{
+			{"CheckID": "of-node", "Status": "passing"}, {"CheckID": "of-service", "ServiceID": "id", "Status": "passing"}}})
 	u.put("agent/service/register", object{"ID": name + "-id", "Name": name + "-local", "Check": object{"TTL": "1h"}})
 	u.put("acl/token", object{"SecretID": secret, "AccessorID": accessorOf(secret), "Local": u.CopyTokens})
 	return strings.NewReplacer("NAME", name, "AGENT", u.via.name, "TOKEN", accessorOf(secret), "SECRET", secret,
@@ -224,7 +240,10 @@ func (op operation) rulesWithout(missing string, expand func(string) string) (ru
 	}
 	// Grant write access to everything else, so that only the missing permission can
 	// cause the denial.
-	for _, resource := range []string{"key_prefix", "node_prefix", "service_prefix", "session_prefix", "query_prefix", "agent_prefix", "event_prefix", "operator", "keyring", "acl"} {
+	for _, resource := range []string{
+		"key_prefix", "node_prefix", "service_prefix", "session_prefix", "query_prefix",
+		"agent_prefix", "event_prefix", "operator", "keyring", "acl",
+	} {
 		if !strings.Contains(rules, resource+" =") {
 			rules += aclRule(resource + "::write")
 		}

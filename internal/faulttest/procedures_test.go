@@ -166,7 +166,8 @@ func restoreBackup(in *incident) {
 			in.get(lock + "?raw").wantBody("holder")
 		}
 		in.put("session/destroy/"+holder, nil)
-		if r := <-watchResult; r != nil && (r.requireDefinite().wantBody("old").index() <= index || r.received.After(restored.Add(5*time.Second))) {
+		if r := <-watchResult; r != nil &&
+			(r.requireDefinite().wantBody("old").index() <= index || r.received.After(restored.Add(5*time.Second))) {
 			in.failf("%v; want a prompt response with an index above %d", r, index)
 		}
 		in.sleep(2 * time.Second) // wait for the other datacenter to replicate the tokens

@@ -104,7 +104,9 @@ func simulateAlone(t *testing.T, seed uint64, l layout, f fault) *run {
 
 // planMatching returns a plan with a single fault whose name contains substr.
 func planMatching(t *testing.T, rng *rand.Rand, l layout, substr string) []episode {
-	matches := slices.DeleteFunc(slices.Concat(outages, linkOutages, procedures, mistakes, upheavals), func(f fault) bool { return !strings.Contains(f.name, substr) })
+	matches := slices.DeleteFunc(slices.Concat(outages, linkOutages, procedures, mistakes, upheavals), func(f fault) bool {
+		return !strings.Contains(f.name, substr)
+	})
 	if len(matches) == 0 {
 		t.Fatalf("no fault name contains %q; see faults_test.go", substr)
 	}

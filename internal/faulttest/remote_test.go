@@ -40,8 +40,12 @@ func (in *incident) expectKeyUseRejected(old, next string) {
 	in.retry(func() { in.get("operator/keyring").wantField("#", len(in.dcs)+1) })
 	if in.hasACLs() {
 		primary, secret := in.inDC(in.dcs[0]), in.random.UUID()
-		writePolicy := primary.put("acl/policy", object{"Name": "w" + secret, "Rules": `keyring = "write"`, "Datacenters": []string{in.dc.name}}).field("ID")
-		primary.put("acl/token", object{"SecretID": secret, "Policies": append(primary.createPolicy(secret, `keyring = "read"`), object{"ID": writePolicy})})
+		writePolicy := primary.put("acl/policy", object{
+			"Name": "w" + secret, "Rules": `keyring = "write"`, "Datacenters": []string{in.dc.name},
+		}).field("ID")
+		primary.put("acl/token", object{
+			"SecretID": secret, "Policies": append(primary.createPolicy(secret, `keyring = "read"`), object{"ID": writePolicy}),
+		})
 		in.retry(func() { in.withToken(secret).get("operator/keyring").wantOK() })
 		expectRejected(in.withToken(secret), func() {})
 	}

@@ -66,8 +66,9 @@ func (c *cluster) compareReplicas(dc *datacenter) {
 				case !differed:
 					differSince[pair] = time.Now()
 				case time.Since(since) >= divergenceTimeout:
-					c.report(violation{sameState, fmt.Sprintf("%s and %s differ at index %d, and have both served for %v since they first differed",
-						dc.servers[j], n, a.view.Index, time.Since(since))}, nil)
+					c.report(violation{sameState,
+						fmt.Sprintf("%s and %s differ at index %d, and have both served for %v since they first differed",
+							dc.servers[j], n, a.view.Index, time.Since(since))}, nil)
 				}
 			}
 		}

@@ -35,7 +35,8 @@ type response struct {
 }
 
 func (r *response) String() string {
-	return fmt.Sprintf("%s at %s -> %d %.200q after %v", r.request, r.node, r.status, r.body, r.received.Sub(r.sent).Round(time.Millisecond))
+	return fmt.Sprintf("%s at %s -> %d %.200q after %v",
+		r.request, r.node, r.status, r.body, r.received.Sub(r.sent).Round(time.Millisecond))
 }
 
 // agentFor returns the agent for the next request. Unless local is set, it sometimes
@@ -91,7 +92,8 @@ func (u *user) send(method, path string, body any) *response {
 		data = must(json.Marshal(body))
 	}
 	req := u.newRequest(n, method, "/v1/"+path, data)
-	return u.roundTrip(n, fmt.Sprintf("%s /v1/%s %.200s", method, path, printable(data)), func(ctx context.Context, p *process, r *response) error {
+	return u.roundTrip(n, fmt.Sprintf("%s /v1/%s %.200s",
+		method, path, printable(data)), func(ctx context.Context, p *process, r *response) error {
 		resp, err := u.transportTo(p).RoundTrip(req.WithContext(ctx))
 		if err != nil {
 			return err

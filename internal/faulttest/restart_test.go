@@ -29,7 +29,8 @@ func restartAlone(in *incident) {
 		if r := u.send("GET", key+"?raw&stale", nil); !r.failed() {
 			r.wantBody("last-write")
 		}
-		if r := u.send("GET", "snapshot?stale", nil); !r.failed() && !bytes.Contains(gunzip([]byte(r.wantOK().body)), []byte("last-write")) {
+		if r := u.send("GET", "snapshot?stale", nil); !r.failed() &&
+			!bytes.Contains(gunzip([]byte(r.wantOK().body)), []byte("last-write")) {
 			u.failf("the backup from %s lacks the last write", via)
 		}
 		if r := u.send("GET", key+"?max_stale=50s", nil); !r.failed() && in.toleratesFailure() {
@@ -61,7 +62,10 @@ func readBeforeCatchUp(in *incident) {
 	in.sleep(10 * time.Second)
 	// These routes describe the agent or the Raft configuration, not the replicated
 	// state.
-	exempt := []string{"agent/", "status/", "event/", "acl/", "catalog/datacenters", "coordinate/datacenters", "operator/raft/configuration", "operator/wan", "operator/datacenter", "internal/ui/gossip"}
+	exempt := []string{
+		"agent/", "status/", "event/", "acl/", "catalog/datacenters", "coordinate/datacenters", "operator/raft/configuration",
+		"operator/wan", "operator/datacenter", "internal/ui/gossip",
+	}
 	for _, route := range api.New(api.Config{Store: apitest.NewStore()}).Routes() {
 		path, ok := strings.CutPrefix(route.Path, "/v1/")
 		if !ok || route.Methods[0].Name != "GET" || slices.ContainsFunc(exempt, func(p string) bool { return strings.HasPrefix(path, p) }) {
@@ -79,7 +83,8 @@ func readBeforeCatchUp(in *incident) {
 	for _, via := range running(in.dc.nodes) {
 		u.viaAgent(via).send("PUT", "txn?stale", []object{kvOp("get", baselineKey, "")}).wantStatus(500)
 		for _, name := range []string{"baseline.service", "baseline.node", "baseline.query", "1.2.0.192.in-addr.arpa."} {
-			u.viaAgent(via).sendDNS(name, map[bool]uint16{false: dns.TypeA, true: dns.TypePTR}[strings.HasSuffix(name, ".")]).wantStatus(500)
+			u.viaAgent(via).sendDNS(name, map[bool]uint16{false: dns.TypeA, true: dns.TypePTR}[strings.HasSuffix(name, ".")]).
+				wantStatus(500)
 		}
 	}
 	u.send("GET", "operator/raft/configuration?stale", nil).wantField("Servers.#", len(in.dc.servers))

@@ -219,7 +219,9 @@ func removeKeyWithoutFile(in *incident) {
 
 // expectLockedOut checks that the servers reject requests from the client agent n.
 func (in *incident) expectLockedOut(n *node) {
-	for _, r := range []*response{in.viaAgent(n).send("PUT", "kv/shut-out", ""), in.viaAgent(n).send("GET", "kv/ready?stale&index=1", nil)} {
+	for _, r := range []*response{
+		in.viaAgent(n).send("PUT", "kv/shut-out", ""), in.viaAgent(n).send("GET", "kv/ready?stale&index=1", nil),
+	} {
 		if r.status == 200 {
 			in.asserting(revoked).failf("%v; the credentials of %s are no longer valid", r, n)
 		}
@@ -240,7 +242,8 @@ func (in *incident) connectedClient() *node {
 func (in *incident) openKeepAliveConn(n *node, cert *tls.Certificate) (expectClosed func()) {
 	ctx, cancel := context.WithTimeout(in.ctx, time.Second)
 	defer cancel()
-	conn, err := network.DialTLS(ctx, in.userHost, n.addr.String()+":8501", &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{*cert}})
+	conn, err := network.DialTLS(ctx, in.userHost, n.addr.String()+":8501",
+		&tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{*cert}})
 	if err == nil {
 		err = requestOn(conn)
 	}

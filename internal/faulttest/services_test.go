@@ -47,10 +47,12 @@ func agentService(u *user) {
 	agent.put("agent/service/deregister/"+s+"2", nil)
 	agent.do("PUT", "agent/service/deregister/"+s+"2", nil).wantStatus(404)
 	verify := func(u *user) {
-		u.viaAgent(agent.via).get("agent/services?filter=Service==`"+s+"`").wantField("*.Port", 3).wantField("*.Meta.k", "v").wantField("*.Tags.*", "new")
+		u.viaAgent(agent.via).get("agent/services?filter=Service==`"+s+"`").wantField("*.Port", 3).wantField("*.Meta.k", "v").
+			wantField("*.Tags.*", "new")
 		u.viaAgent(agent.via).get("agent/checks?filter=ServiceName==`" + s + "`").wantBody("{}")
 		u.eventually(syncTimeout, func() {
-			u.get("catalog/service/"+s).wantField("*.ServiceTags.*", "new").wantField("*.ServiceWeights.Passing", 4).wantField("*.ServiceMeta.k", "v")
+			u.get("catalog/service/"+s).wantField("*.ServiceTags.*", "new").wantField("*.ServiceWeights.Passing",
+				4).wantField("*.ServiceMeta.k", "v")
 			u.dig("new."+s+".service", dns.TypeA).wantBody("192.0.2.3")
 		})
 	}
@@ -114,7 +116,8 @@ func expiringCheck(u *user) {
 		}
 	})
 	u.sleep(randomDuration(u.rng, 2*time.Second, ttl-2*time.Second))
-	if r := agent.get("agent/checks?filter=ServiceName+matches+`" + s + "`"); r.received.Before(reported.sent.Add(ttl)) && agent.via.startCount.Load() == starts {
+	if r := agent.get("agent/checks?filter=ServiceName+matches+`" + s + "`"); r.received.Before(reported.sent.Add(ttl)) &&
+		agent.via.startCount.Load() == starts {
 		r.wantField("*.Status", "passing", "passing").wantField("0.Output", "fine")
 	}
 	u.sleep(time.Until(reported.received.Add(ttl + time.Second)))
@@ -141,7 +144,8 @@ func probedService(u *user) {
 	starts, brokenAt := agent.via.startCount.Load(), time.Now()
 	u.external.setPage(s, pick(u.rng, 500, 404, 304), "")
 	u.sleep(3 * time.Second)
-	if r := agent.get("agent/checks?filter=ServiceName==`" + s + "`"); u.isStableSince(brokenAt.Add(-5*time.Second)) && agent.via.startCount.Load() == starts && time.Since(brokenAt) < 4*time.Second {
+	if r := agent.get("agent/checks?filter=ServiceName==`" + s + "`"); u.isStableSince(brokenAt.Add(-5*time.Second)) &&
+		agent.via.startCount.Load() == starts && time.Since(brokenAt) < 4*time.Second {
 		r.wantField("0.Status", "passing") // at most two probes have failed
 	}
 	expectStatuses("critical", "passing", "critical")
@@ -198,7 +202,9 @@ func criticalService(u *user) {
 	agent, s := u.pinToAgent(), u.uniqueName("dying")
 	start := time.Now()
 	for _, id := range []string{"dead", "revived"} {
-		agent.put("agent/service/register", object{"ID": s + id, "Name": s, "Check": object{"TTL": "1h", "DeregisterCriticalServiceAfter": "1m"}})
+		agent.put("agent/service/register", object{
+			"ID": s + id, "Name": s, "Check": object{"TTL": "1h", "DeregisterCriticalServiceAfter": "1m"},
+		})
 	}
 	u.sleep(time.Until(start.Add(40 * time.Second)))
 	if r := agent.get("agent/services?filter=Service==`" + s + "`"); r.received.Before(start.Add(time.Minute)) {
@@ -210,7 +216,9 @@ func criticalService(u *user) {
 	u.abandonOnRestart(agent.via)
 	u.sleep(time.Until(start.Add(65 * time.Second)))
 	u.eventually(time.Minute+syncTimeout, func() { u.get("catalog/service/"+s).wantField("*.ServiceID", s+"revived") })
-	u.asserting(durable).addPostcondition(agent.via, func(u *user) { u.viaAgent(agent.via).get("agent/service/" + s + "dead").wantStatus(404) })
+	u.asserting(durable).addPostcondition(agent.via, func(u *user) {
+		u.viaAgent(agent.via).get("agent/service/" + s + "dead").wantStatus(404)
+	})
 }
 
 // aggregateHealth checks that an agent reports the worst status among a service's
@@ -234,13 +242,15 @@ func flappingCheck(u *user) {
 	agent, s := u.pinToAgent().withoutThinkTime(), u.uniqueName("flapping")
 	u.abandonOnRestart(agent.via)
 	agent.put("agent/service/register", object{"Name": s, "Checks": []object{
-		{"TTL": "1h"}, {"HTTP": u.external.setPage(s, http.StatusOK, ""), "Interval": "1s", "Status": "passing", "FailuresBeforeCritical": 3},
+		{"TTL": "1h"}, {"HTTP": u.external.setPage(s, http.StatusOK, ""), "Interval": "1s",
+			"Status": "passing", "FailuresBeforeCritical": 3},
 	}})
 	for i := range 7 {
 		u.external.setPage(s, []int{http.StatusOK, http.StatusInternalServerError}[i%2], "")
 		agent.put("agent/check/update/service:"+s+":1", object{"Status": []string{"passing", "warning"}[i%2]})
 		u.sleep(1200 * time.Millisecond)
-		if r := agent.send("GET", "agent/checks?filter=ServiceName==`"+s+"`", nil); r.status == 200 && u.isStableSince(r.sent.Add(-5*time.Second)) {
+		if r := agent.send("GET", "agent/checks?filter=ServiceName==`"+s+"`", nil); r.status == 200 &&
+			u.isStableSince(r.sent.Add(-5*time.Second)) {
 			r.wantField("1.Status", "passing")
 		}
 	}
@@ -253,7 +263,9 @@ func flappingCheck(u *user) {
 func remoteAlias(u *user) {
 	agent, s := u.pinToAgent(), u.uniqueName("followed")
 	register := func(status string) {
-		u.put("catalog/register", object{"Node": s, "Address": "192.0.2.12", "Service": object{"Service": s}, "Check": object{"CheckID": "node", "Status": status}})
+		u.put("catalog/register", object{
+			"Node": s, "Address": "192.0.2.12", "Service": object{"Service": s}, "Check": object{"CheckID": "node", "Status": status},
+		})
 		u.eventually(syncTimeout, func() { agent.get("agent/checks?filter=ServiceName==`"+s+"-alias`").wantField("*.Status", status) })
 	}
 	agent.put("agent/service/register", object{"Name": s + "-alias", "Check": object{"AliasNode": s, "AliasService": s}})

@@ -57,7 +57,9 @@ func transferSlowly(in *incident) {
 			bulk.send("PUT", "snapshot", backup).wantOK()
 			return
 		}
-		bulk.concurrently(pick(bulk.rng, 1, 4, 5), func(u *user, i int) { u.send("PUT", fmt.Sprint("kv/upload/", i), value).wantBody("true") })
+		bulk.concurrently(pick(bulk.rng, 1, 4, 5), func(u *user, i int) {
+			u.send("PUT", fmt.Sprint("kv/upload/", i), value).wantBody("true")
+		})
 		bulk.viaAgent(in.leader).send("GET", "kv/upload/0?raw", nil).wantBody(value)
 	})
 }

@@ -40,7 +40,8 @@ func TestLostQuorumIsLoggedOnce(t *testing.T) {
 			}
 		})
 	}
-	if r := simulateAlone(t, 1, layout{Servers: []int{3}, Encryption: "none"}, fault{name: "lose the quorum", inject: inject}); r.failure != nil {
+	if r := simulateAlone(t, 1, layout{Servers: []int{3}, Encryption: "none"},
+		fault{name: "lose the quorum", inject: inject}); r.failure != nil {
 		t.Error(r.failureReport(t))
 	}
 }
@@ -76,7 +77,8 @@ func loseQuorum(in *incident) {
 	heal := in.partition(servers, without(in.nodes, servers...), 0) // to the others, the servers hang
 	at(client).wantField("Level", "critical").wantField("NoCatalog", true)
 	if in.hasACLs() { // this token cannot be checked now
-		status(in.viaAgent(client).withToken(in.random.UUID()), "").wantField("Quorum.Voters", 3).wantField("Quorum.Servers.#", 0).wantField("Filtered", true)
+		status(in.viaAgent(client).withToken(in.random.UUID()), "").wantField("Quorum.Voters", 3).wantField("Quorum.Servers.#", 0).
+			wantField("Filtered", true)
 	}
 	heal()
 	in.within(2*time.Minute, func() { at(client).wantField("Quorum.Reachable", 3).wantField("FailedNodes.#", 0) })
@@ -90,7 +92,8 @@ func loseQuorum(in *incident) {
 	if len(in.dcs) > 1 {
 		in.within(time.Minute, func() { status(in.viaAgent(in.dcs[1].nodes[1]), "?dc=dc1").wantField("Quorum.Summary", lost) })
 	} else {
-		if r := status(in.viaAgent(client).withToken("anonymous"), ""); strings.Contains(r.body, "s11") || strings.Contains(r.body, "broken") {
+		if r := status(in.viaAgent(client).withToken("anonymous"), ""); strings.Contains(r.body, "s11") ||
+			strings.Contains(r.body, "broken") {
 			r.failf("%v; the anonymous token may read neither nodes nor services", r)
 		}
 	}

@@ -110,7 +110,8 @@ func watchInUI(u *user) {
 	for range u.rng.IntN(4) {
 		if !s.readResults(propagationTimeout, showsLatest) {
 			if u.isStableSince(start) {
-				u.asserting(available).failf("%v; version %d of the key did not arrive within %v", s.response, len(written)-1, propagationTimeout)
+				u.asserting(available).failf("%v; version %d of the key did not arrive within %v",
+					s.response, len(written)-1, propagationTimeout)
 			}
 			return
 		}
@@ -130,18 +131,23 @@ func abandonStreams(in *incident) {
 	in.storeBulkData()
 	// Slow responses between agents leave time to interrupt them.
 	in.impair(in.nodes, in.nodes, bulkLink(pick(in.rng, 1<<20, 8<<20)))
-	agents := []*node{in.client(), pick(in.rng, in.dc.servers...), pick(in.rng, in.otherDC().nodes...), pick(in.rng, in.otherDC().servers...)}
+	agents := []*node{
+		in.client(), pick(in.rng, in.dc.servers...), pick(in.rng, in.otherDC().nodes...), pick(in.rng, in.otherDC().servers...),
+	}
 	before := make([]uint64, len(in.nodes))
 	for i, n := range in.nodes {
 		before[i] = in.viaAgent(n).gauge("consul.http.blocking_queries")
 	}
-	queries := []string{"kv/" + bulkKeys + "?recurse", "kv/" + bulkKeys + "0?index=1", "health/service/bulk", "health/service/bulk?index=1&stale"}
+	queries := []string{
+		"kv/" + bulkKeys + "?recurse", "kv/" + bulkKeys + "0?index=1", "health/service/bulk", "health/service/bulk?index=1&stale",
+	}
 	in.concurrently(len(agents), func(u *user, i int) {
 		u = u.viaAgent(agents[i]).targeting(in.dc)
 		for range 3 {
 			s := u.openLive(pick(u.rng, queries...), "catalog/nodes?index=1", "kv/"+baselineKey)
 			defer s.leave()
-			s.readResults(randomDuration(u.rng, 0, pick(u.rng, 5*time.Millisecond, 100*time.Millisecond, 500*time.Millisecond)), func(int, string) bool { return false })
+			s.readResults(randomDuration(u.rng, 0, pick(u.rng, 5*time.Millisecond, 100*time.Millisecond, 500*time.Millisecond)),
+				func(int, string) bool { return false })
 		}
 	})
 	for i, n := range in.nodes {

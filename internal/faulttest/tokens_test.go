@@ -199,7 +199,8 @@ func agentTokens(u *user) {
 		recovery.send("GET", "kv/"+baselineKey, nil), recovery.viaAgent(nodes[1]).send("GET", "agent/self", nil),
 		recovery.send("PUT", "agent/service/register", object{"Name": u.uniqueName("intruder")}),
 		u.withToken("").send("GET", "agent/self", nil), u.withToken(u.random.UUID()).send("GET", "agent/self", nil),
-		u.withToken("").send("PUT", "kv/"+u.uniqueName("anonymous"), ""), u.withToken(u.random.UUID()).send("GET", "kv/"+baselineKey+"?stale", nil),
+		u.withToken("").send("PUT", "kv/"+u.uniqueName("anonymous"), ""),
+		u.withToken(u.random.UUID()).send("GET", "kv/"+baselineKey+"?stale", nil),
 	} {
 		if r.status == 200 {
 			u.failf("%v; the token should not permit this request", r)
@@ -232,7 +233,9 @@ func privateService(u *user) {
 	u.eventually(syncTimeout, func() { agent.withToken("").get("query/"+s+"-open/execute").wantField("Nodes.#", 1) })
 	u.addPostcondition(agent.via, func(u *user) {
 		id := u.random.UUID()
-		u.viaAgent(agent.via).withToken(secret).put("agent/check/register", object{"Name": id, "ServiceID": s, "TTL": "1h", "Status": "passing"})
+		u.viaAgent(agent.via).withToken(secret).put("agent/check/register", object{
+			"Name": id, "ServiceID": s, "TTL": "1h", "Status": "passing",
+		})
 		u.eventually(fullSyncTimeout, func() { u.get("health/checks/"+s+"?filter=CheckID==`"+id+"`").wantField("#", 1) })
 	})
 }
@@ -291,15 +294,20 @@ func login(u *user) {
 	jwks := must(json.Marshal(object{"keys": []object{{"kty": "OKP", "crv": "Ed25519", "x": b64(key[32:])}}}))
 	method := func(issuer string) object {
 		return object{"Name": name, "Type": "jwt", "MaxTokenTTL": "1h", "Config": object{
-			"JWKSURL": u.external.setPage(name, http.StatusOK, string(jwks)), "BoundIssuer": issuer, "ClaimMappings": object{"sub": "name"}}}
+			"JWKSURL": u.external.setPage(name, http.StatusOK, string(jwks)), "BoundIssuer": issuer,
+			"ClaimMappings": object{"sub": "name"}}}
 	}
 	logIn := func(issuer, subject string) *response {
 		claims := must(json.Marshal(object{"iss": issuer, "sub": subject, "exp": time.Now().Add(time.Hour).Unix()}))
 		signed := b64([]byte(`{"alg":"EdDSA"}`)) + "." + b64(claims)
-		return u.withToken("").do("POST", "acl/login", object{"AuthMethod": name, "BearerToken": signed + "." + b64(ed25519.Sign(key, []byte(signed)))})
+		return u.withToken("").do("POST", "acl/login", object{
+			"AuthMethod": name, "BearerToken": signed + "." + b64(ed25519.Sign(key, []byte(signed))),
+		})
 	}
 	u.put("acl/auth-method", method("first"))
-	u.put("acl/binding-rule", object{"AuthMethod": name, "Selector": "value.name != root", "BindType": "service", "BindName": "${value.name}"})
+	u.put("acl/binding-rule", object{
+		"AuthMethod": name, "Selector": "value.name != root", "BindType": "service", "BindName": "${value.name}",
+	})
 	logIn("first", "root").wantStatus(403)
 	token := logIn("first", name).wantField("ServiceIdentities.*.ServiceName", name).wantField("Local", true)
 	if token.field("ExpirationTime") == "" {

@@ -81,7 +81,8 @@ func dropACLSettings(in *incident) {
 		u.viaAgent(n).expectTokenRequired()
 		u.viaAgent(n).sendDNS("baseline.service", dns.TypeA).wantStatus(500)
 	}
-	if r := u.viaAgent(in.leader).send("GET", "kv/"+baselineKey, nil); !strings.Contains(r.body, "acl.enabled = false if you intend to disable ACLs") {
+	if r := u.viaAgent(in.leader).send("GET", "kv/"+baselineKey, nil); !strings.Contains(r.body,
+		"acl.enabled = false if you intend to disable ACLs") {
 		u.failf("%v; want an error that explains how to disable ACLs", r)
 	}
 

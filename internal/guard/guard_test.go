@@ -16,7 +16,8 @@ func TestEveryPhraseIsInTheSource(t *testing.T) {
 	var source strings.Builder
 	for _, dir := range []string{"../../internal", "../../raft", "../../swim"} {
 		err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
-			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.Contains(filepath.ToSlash(path), "/guard/") {
+			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") ||
+				strings.Contains(filepath.ToSlash(path), "/guard/") {
 				return err
 			}
 			text, err := os.ReadFile(path)

@@ -10,13 +10,17 @@ var All = []Guard{
 		Remedy:   "give it another `-data-dir`",
 	},
 	{
-		Name: "foreign data", Phrases: []string{"is the log of a Consul server", "upgrade this server", "upgrade the server"},
+		Name: "foreign data", Phrases: []string{
+			"is the log of a Consul server", "upgrade this server", "upgrade the server",
+		},
 		Prevents: "an empty or partial state from a log of Consul or of a newer release",
 		Stops:    "that server",
 		Remedy:   "run the program that wrote the log, or use another `-data-dir`",
 	},
 	{
-		Name: "unusable file", Phrases: []string{" is unusable: ", " is corrupt at offset ", "recover the cluster with "},
+		Name: "unusable file", Phrases: []string{
+			" is unusable: ", " is corrupt at offset ", "recover the cluster with ",
+		},
 		Prevents: "acting on a corrupt [file](data-directory.md) that the agent cannot do without",
 		Stops:    "that agent's start",
 		Remedy:   "remove the file that it names; for the Raft log, remove `raft` as a whole",
@@ -52,14 +56,17 @@ var All = []Guard{
 		Remedy:   "run `praetor force-leave` for those servers, which the `agent_recovery` token may do",
 	},
 	{
-		Name: "lost log", Phrases: []string{"lost the Raft log", "the Raft log has been cut", "lacks entries that this server may have acknowledged"},
+		Name: "lost log", Phrases: []string{
+			"lost the Raft log", "the Raft log has been cut", "lacks entries that this server may have acknowledged",
+		},
 		Prevents: "losing acknowledged writes through the vote of a server whose log was removed or cut",
 		Stops:    "that server's votes and reads, until a leader has sent it the log",
 		Remedy:   "if no quorum remains, [recover](recover.md) on the server with the newest log",
 	},
 	{
 		Name: "recovery survey", Phrases: []string{
-			"refused, because ", "which was also asked to recover", " listed voters to be running", "but this server has a newer log",
+			"refused, because ", "which was also asked to recover", " listed voters to be running",
+			"but this server has a newer log",
 		},
 		Prevents: "a recovery that discards a newer log or an earlier recovery",
 		Stops:    "that recovery",
@@ -90,7 +97,9 @@ var All = []Guard{
 		Remedy:   "remove its `cluster.json`",
 	},
 	{
-		Name: "no ACLs", Phrases: []string{"this server serves no data because it has no ACLs", "but the server does not check tokens"},
+		Name: "no ACLs", Phrases: []string{
+			"this server serves no data because it has no ACLs", "but the server does not check tokens",
+		},
 		Prevents: "a server without ACLs exposing a cluster that [checks tokens](security.md#the-security-mode)",
 		Stops:    "that server's requests; a client agent that denies by default also avoids such servers",
 		Remedy:   "restart it with the other servers' `acl` settings",
@@ -120,7 +129,9 @@ var All = []Guard{
 		Remedy:   "start the voters that it names",
 	},
 	{
-		Name: "datacenter name", Phrases: []string{"is used by a cluster that has not been accepted", "its running servers have missed a recovery"},
+		Name: "datacenter name", Phrases: []string{
+			"is used by a cluster that has not been accepted", "its running servers have missed a recovery",
+		},
 		Prevents: "requests reaching a copy of a datacenter",
 		Stops:    "requests to the copy",
 		Remedy:   "[accept it](datacenters.md#accept-a-rebuilt-datacenter), which the `agent_recovery` token may do",

@@ -47,7 +47,8 @@ const (
 
 // Users see these.
 const (
-	Incomplete   = "X-Praetor-Incomplete"    // a prepared query found nothing, and a failover datacenter did not respond
+	// a prepared query found nothing, and a failover datacenter did not respond
+	Incomplete   = "X-Praetor-Incomplete"
 	More         = "X-Praetor-More"          // whether another page follows; if absent, the listing is whole
 	RestoreNotes = "X-Praetor-Restore-Notes" // the number of notes in the response to a restore
 	Page         = "X-Praetor-Page"          // in a request: the web UI sent this write

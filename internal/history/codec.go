@@ -112,7 +112,9 @@ func Load(src io.Reader) (Log, error) {
 		}
 	})
 	gaps := radix.New[Gap]().Txn()
-	d.ReadFrames(uint64(numGaps), func(r *wire.Reader) { gaps.Insert(r.String(maxName), Gap{readMark(r), r.Uvarint()}) })
+	d.ReadFrames(uint64(numGaps), func(r *wire.Reader) {
+		gaps.Insert(r.String(maxName), Gap{readMark(r), r.Uvarint()})
+	})
 	var streams radix.Builder[*Stream]
 	for previous := ""; numStreams > 0 && d.Err == nil; numStreams-- {
 		name, s := readStream(d, previous)

@@ -110,7 +110,10 @@ func (s *State) SetDiscardOutput(discard bool) {
 // emitStatus reports a change in a check's status to the driver, or a first result that
 // confirms the failing status that the check started with.
 func (s *State) emitStatus(c *check, status, output string) {
-	e := Event{Kind: CheckFailing, ID: c.def.ID, Text: fmt.Sprintf("check %s is now %s (was %s)", c.def.ID, status, c.status), Output: output}
+	e := Event{
+		Kind: CheckFailing, ID: c.def.ID, Text: fmt.Sprintf("check %s is now %s (was %s)",
+			c.def.ID, status, c.status), Output: output,
+	}
 	switch status {
 	case catalog.Passing:
 		e.Kind = CheckRecovered
@@ -147,7 +150,8 @@ func MaintenanceCheck(serviceID, reason string) Check {
 		subject = "service"
 	}
 	if reason == "" {
-		reason = "Maintenance mode is enabled for this " + subject + ", but no reason was provided. This is a default message."
+		reason = "Maintenance mode is enabled for this " + subject +
+			", but no reason was provided. This is a default message."
 	}
 	def.Notes = reason
 	def.Status = catalog.Critical

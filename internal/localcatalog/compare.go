@@ -68,7 +68,8 @@ func (s *State) compareServices(remote []*catalog.Service) {
 			svc = &service{syncStatus: foreignRecord, spec: *entry}
 			s.services[entry.ID] = svc
 			s.indexService(svc)
-			s.emitEvent(ForeignItem, entry.ID, "service %s is in the catalog but not registered with this agent; removing it (register it with the agent on its node instead)", entry.ID)
+			s.emitEvent(ForeignItem, entry.ID,
+				"service %s is in the catalog but not registered with this agent; removing it (register it with the agent on its node instead)", entry.ID)
 		case svc.removed:
 			traceRepeatedRemoval.Hit()
 			svc.synced = false
@@ -103,10 +104,14 @@ func (s *State) compareChecks(remote []*catalog.Check) {
 		case c == nil && (s.cfg.Unreadable(entry.CheckID) || s.cfg.Unreadable(entry.ServiceID)):
 		case c == nil:
 			traceForeignCheck.Hit()
-			c = &check{syncStatus: foreignRecord, def: Check{ID: entry.CheckID, ServiceID: entry.ServiceID}, timers: timers{never, never, never}}
+			c = &check{
+				syncStatus: foreignRecord, def: Check{ID: entry.CheckID, ServiceID: entry.ServiceID},
+				timers: timers{never, never, never},
+			}
 			s.checks[entry.CheckID] = c
 			s.indexCheck(c)
-			s.emitEvent(ForeignItem, entry.CheckID, "check %s is in the catalog but not registered with this agent; removing it (register it with the agent on its node instead)", entry.CheckID)
+			s.emitEvent(ForeignItem, entry.CheckID,
+				"check %s is in the catalog but not registered with this agent; removing it (register it with the agent on its node instead)", entry.CheckID)
 		default:
 			c.synced, c.moved = !c.removed && s.matchesCatalog(c, entry), entry.ServiceID != c.def.ServiceID
 			s.indexCheck(c)
@@ -131,7 +136,8 @@ var foreignRecord = syncStatus{gen: 1, removed: true}
 func (s *State) adoptStatuses(now time.Duration, remote []*catalog.Check) {
 	for _, entry := range remote {
 		c := s.liveCheck(entry.CheckID)
-		if c == nil || c.results.hasResult || c.keepStatus || c.def.Probe.Kind == KindMaintenance || !validStatus(entry.Status) {
+		if c == nil || c.results.hasResult || c.keepStatus ||
+			c.def.Probe.Kind == KindMaintenance || !validStatus(entry.Status) {
 			continue
 		}
 		traceStatusAdopted.Hit()

@@ -36,16 +36,17 @@ type Service struct {
 type Kind string
 
 const (
-	KindScript      Kind = "script"      // run a command
-	KindDocker      Kind = "docker"      // run a command in a container
-	KindHTTP        Kind = "http"        // send an HTTP request
-	KindTCP         Kind = "tcp"         // open a TCP connection
-	KindUDP         Kind = "udp"         // send a datagram and wait for a response
-	KindGRPC        Kind = "grpc"        // query the gRPC health service
-	KindH2Ping      Kind = "h2ping"      // send an HTTP/2 PING and wait for the ack
-	KindTTL         Kind = "ttl"         // the service must report regularly
-	KindAlias       Kind = "alias"       // take the worst status of another service's checks
-	KindNodeAlias   Kind = "node-alias"  // like KindAlias, for a service on any node, read from the catalog; its Type is alias
+	KindScript Kind = "script" // run a command
+	KindDocker Kind = "docker" // run a command in a container
+	KindHTTP   Kind = "http"   // send an HTTP request
+	KindTCP    Kind = "tcp"    // open a TCP connection
+	KindUDP    Kind = "udp"    // send a datagram and wait for a response
+	KindGRPC   Kind = "grpc"   // query the gRPC health service
+	KindH2Ping Kind = "h2ping" // send an HTTP/2 PING and wait for the ack
+	KindTTL    Kind = "ttl"    // the service must report regularly
+	KindAlias  Kind = "alias"  // take the worst status of another service's checks
+	// like KindAlias, for a service on any node, read from the catalog; its Type is alias
+	KindNodeAlias   Kind = "node-alias"
 	KindMaintenance Kind = "maintenance" // critical for as long as it exists
 	KindUnusable    Kind = "unusable"    // always critical; a placeholder for an invalid definition
 )
@@ -116,8 +117,9 @@ type TLS struct {
 
 // Policy controls how a check's results affect its status and its service.
 type Policy struct {
-	SuccessBeforePassing   int           // consecutive successes needed to become passing; 0 means 1
-	FailuresBeforeWarning  int           // consecutive failures needed to become warning; 0 means FailuresBeforeCritical
+	SuccessBeforePassing int // consecutive successes needed to become passing; 0 means 1
+	// consecutive failures needed to become warning; 0 means FailuresBeforeCritical
+	FailuresBeforeWarning  int
 	FailuresBeforeCritical int           // consecutive failures needed to become critical; 0 means 1
 	DeregisterAfter        time.Duration // remove the service after the check is critical for this long; 0 means never
 	OutputMax              int           // bytes of output to retain; 0 means catalog.MaxOutput

@@ -73,7 +73,8 @@ func decode(b []byte) (definitionFile, error) {
 		return v, fmt.Errorf("file is corrupt: %w", err)
 	}
 	if v.Version != fileVersion {
-		return v, fmt.Errorf("file has format version %d, but this release supports only version %d", v.Version, fileVersion)
+		return v, fmt.Errorf("file has format version %d, but this release supports only version %d",
+			v.Version, fileVersion)
 	}
 	return v, nil
 }

@@ -37,7 +37,8 @@ func (f *fakeCatalog) register(r catalog.Registration) error {
 	if f.node == nil && r.SkipNodeUpdate {
 		return errors.New("unknown node")
 	}
-	if !r.SkipNodeUpdate && f.node != nil && f.node.ID != "" && f.node.ID != r.Node.ID && f.checks[catalog.SerfHealth].Status == catalog.Passing {
+	if !r.SkipNodeUpdate && f.node != nil && f.node.ID != "" && f.node.ID != r.Node.ID &&
+		f.checks[catalog.SerfHealth].Status == catalog.Passing {
 		return errors.New("the name is taken by live node " + f.node.ID)
 	}
 	for _, c := range r.Checks {
@@ -194,7 +195,8 @@ func describeCall(c Call) string {
 	case Fetch:
 		return "-> fetch"
 	case Deregister:
-		return strings.TrimSuffix(fmt.Sprintf("-> deregister service=%s check=%s", c.Deregistration.ServiceID, c.Deregistration.CheckID), " check=")
+		return strings.TrimSuffix(fmt.Sprintf("-> deregister service=%s check=%s",
+			c.Deregistration.ServiceID, c.Deregistration.CheckID), " check=")
 	}
 	s := "-> register"
 	if !c.Registration.SkipNodeUpdate {

@@ -80,7 +80,8 @@ func (s *State) checkIndexes() error {
 	for i, c := range s.indexes.timers {
 		timers[c.def.ID], next = c.indexPosition.deadline, min(next, c.indexPosition.deadline)
 		if s.checks[c.def.ID] != c || c.indexPosition.heapIndex != i {
-			return fmt.Errorf("the timer of check %s is at heap index %d with recorded index %d, or belongs to a replaced check", c.def.ID, i, c.indexPosition.heapIndex)
+			return fmt.Errorf("the timer of check %s is at heap index %d with recorded index %d, or belongs to a replaced check",
+				c.def.ID, i, c.indexPosition.heapIndex)
 		}
 	}
 	if !maps.Equal(timers, wantTimers) || next != s.indexes.timers.next() {

@@ -17,7 +17,8 @@ import (
 
 // IDs with a special meaning.
 const (
-	reservedService          = "consul"                // used by the leader to register servers; never written by an agent
+	// used by the leader to register servers; never written by an agent
+	reservedService          = "consul"
 	nodeMaintenanceID        = "_node_maintenance"     // ID of the node's maintenance check
 	serviceMaintenancePrefix = "_service_maintenance:" // ID prefix of a service's maintenance check
 )
@@ -36,10 +37,13 @@ func (d Service) Normalized() (Service, []string, error) {
 	}
 	var warnings []string
 	if !IsDNSLabel(d.Spec.Service) {
-		warnings = append(warnings, fmt.Sprintf("service %q: name is not a valid DNS label (letters, digits and '-'), so some resolvers cannot find it", d.Spec.Service))
+		warnings = append(warnings, fmt.Sprintf(
+			"service %q: name is not a valid DNS label (letters, digits and '-'), so some resolvers cannot find it", d.Spec.Service))
 	}
 	if strings.Contains(d.Spec.Address, "/") { // some users keep a URL here for their own clients
-		warnings = append(warnings, fmt.Sprintf("service %q: address %q is not a host name or IP address, so the service cannot be found through DNS", d.Spec.ID, d.Spec.Address))
+		warnings = append(warnings,
+			fmt.Sprintf("service %q: address %q is not a host name or IP address, so the service cannot be found through DNS",
+				d.Spec.ID, d.Spec.Address))
 	}
 	checks := slices.Clone(d.Checks) // do not change the caller's slice
 	for i, c := range d.Checks {
@@ -49,7 +53,8 @@ func (d Service) Normalized() (Service, []string, error) {
 			return d, warnings, fmt.Errorf("service %q: %w", d.Spec.ID, err)
 		}
 		if slices.ContainsFunc(checks[:i], func(o Check) bool { return o.ID == c.ID }) {
-			return d, warnings, fmt.Errorf("service %q: check %q is defined twice; give each check a unique id", d.Spec.ID, c.ID)
+			return d, warnings, fmt.Errorf("service %q: check %q is defined twice; give each check a unique id",
+				d.Spec.ID, c.ID)
 		}
 		warnings = append(warnings, w...)
 		checks[i] = c
@@ -158,7 +163,8 @@ func (c Check) Normalized() (Check, []string, error) {
 	var warnings []string
 	raiseToMinimum := func(field string, d *time.Duration, minimum time.Duration) {
 		if *d > 0 && *d < minimum {
-			warnings = append(warnings, fmt.Sprintf("check %q: %s of %v is raised to the minimum, %v", c.ID, field, *d, minimum))
+			warnings = append(warnings, fmt.Sprintf("check %q: %s of %v is raised to the minimum, %v",
+				c.ID, field, *d, minimum))
 			*d = minimum
 		}
 	}
@@ -176,7 +182,8 @@ func (c Check) Normalized() (Check, []string, error) {
 		}
 	}
 	if c.Policy.OutputMax > catalog.MaxOutput {
-		warnings = append(warnings, fmt.Sprintf("check %q: output_max_size of %d is lowered to the maximum, %d", c.ID, c.Policy.OutputMax, catalog.MaxOutput))
+		warnings = append(warnings, fmt.Sprintf("check %q: output_max_size of %d is lowered to the maximum, %d",
+			c.ID, c.Policy.OutputMax, catalog.MaxOutput))
 	}
 	if c.Policy.OutputMax == 0 || c.Policy.OutputMax > catalog.MaxOutput {
 		c.Policy.OutputMax = catalog.MaxOutput
@@ -203,7 +210,8 @@ func (c *Check) validate() error {
 	case p.SuccessBeforePassing < 0 || p.FailuresBeforeWarning < 0 || p.FailuresBeforeCritical < 0:
 		return fail("success_before_passing and failures_before_* cannot be negative")
 	case p.FailuresBeforeWarning > max(p.FailuresBeforeCritical, 1):
-		return fail("failures_before_warning %d exceeds failures_before_critical %d, so the check could never be warning", p.FailuresBeforeWarning, p.FailuresBeforeCritical)
+		return fail("failures_before_warning %d exceeds failures_before_critical %d, so the check could never be warning",
+			p.FailuresBeforeWarning, p.FailuresBeforeCritical)
 	case p.DeregisterAfter < 0:
 		return fail("deregister_critical_service_after cannot be negative")
 	case p.OutputMax < 1:
@@ -237,7 +245,8 @@ func (p *Probe) validate() error {
 	case KindHTTP:
 		u, err := url.Parse(p.Target)
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-			return fmt.Errorf("http must be a URL that starts with http:// or https:// and includes a host") // omit the URL: a password in it cannot be redacted
+			// omit the URL: a password in it cannot be redacted
+			return fmt.Errorf("http must be a URL that starts with http:// or https:// and includes a host")
 		}
 	case KindTCP, KindUDP, KindGRPC, KindH2Ping:
 		addr := p.Target

@@ -149,7 +149,9 @@ func checkRunning(t *testing.T, h *harness) {
 // other calls.
 func TestIdleAgentMakesNoWrites(t *testing.T) {
 	h := newHarness(Config{})
-	h.state.AddService(0, Service{Spec: catalog.Service{Service: "web"}, Checks: []Check{{Probe: Probe{Kind: KindTCP, Target: "a:1", Interval: time.Second}}}}, false)
+	h.state.AddService(0, Service{
+		Spec: catalog.Service{Service: "web"}, Checks: []Check{{Probe: Probe{Kind: KindTCP, Target: "a:1", Interval: time.Second}}},
+	}, false)
 	h.state.SetCheck(h.now, "service:web", catalog.Critical, "connection refused")
 	h.run(10 * time.Second)
 	if startup := h.output(); !strings.Contains(startup, "-> register") {
@@ -172,7 +174,9 @@ func TestIdleAgentMakesNoWrites(t *testing.T) {
 func TestDefinitionsRoundTrip(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 7))
 	for i := range 100 {
-		def := Service{Spec: catalog.Service{ID: fmt.Sprint(i), Service: "web", Tags: []string{"a", "b"}, Meta: map[string]string{"k": "v"}}}
+		def := Service{
+			Spec: catalog.Service{ID: fmt.Sprint(i), Service: "web", Tags: []string{"a", "b"}, Meta: map[string]string{"k": "v"}},
+		}
 		def.Checks = []Check{randomCheck("x", rng), randomCheck("y", rng)}
 		want, _, err := def.Normalized()
 		if err != nil {

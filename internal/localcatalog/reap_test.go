@@ -40,7 +40,9 @@ func newCriticalAgent(t *testing.T, probe Probe, after time.Duration) *State {
 }
 
 func criticalService(probe Probe, after time.Duration) Service {
-	return Service{Spec: catalog.Service{Service: "web"}, Checks: []Check{{ID: "alive", Probe: probe, Policy: Policy{DeregisterAfter: after}}}}
+	return Service{
+		Spec: catalog.Service{Service: "web"}, Checks: []Check{{ID: "alive", Probe: probe, Policy: Policy{DeregisterAfter: after}}},
+	}
 }
 
 var oneHourTTL = Probe{Kind: KindTTL, TTL: time.Hour}

@@ -14,7 +14,8 @@ func TestReloadRestartsOnlyChangedTTLs(t *testing.T) {
 	s := New(0, Config{})
 	load := func(now, changedTTL time.Duration) {
 		web := Service{Spec: catalog.Service{Service: "web"}, Checks: []Check{ttl("inside", time.Minute)}}
-		if errs := s.ReplaceFileDefinitions(now, []Service{web}, []Check{ttl("same", time.Minute), ttl("changed", changedTTL)}); errs != nil {
+		if errs := s.ReplaceFileDefinitions(now, []Service{web},
+			[]Check{ttl("same", time.Minute), ttl("changed", changedTTL)}); errs != nil {
 			t.Fatal(errs)
 		}
 	}

@@ -19,7 +19,9 @@ type Report struct {
 func (s *State) Reports(now time.Duration) (list []Report) {
 	for _, id := range sortedKeys(s.checks) {
 		if c := s.checks[id]; !c.removed && c.def.Probe.Kind == KindTTL && (c.results.hasResult || c.hasInitialStatus) {
-			list = append(list, Report{id, c.status, c.output, c.timers.expire == never, c.timers.expire - now, c.hasInitialStatus})
+			list = append(list, Report{
+				id, c.status, c.output, c.timers.expire == never, c.timers.expire - now, c.hasInitialStatus,
+			})
 		}
 	}
 	return list
@@ -49,7 +51,8 @@ func (s *State) RestoreReports(now time.Duration, list []Report) {
 			continue
 		}
 		s.setStatus(now, c, r.Status, r.Output)
-		c.hasInitialStatus, c.results.hasResult = r.Initial, !r.Initial // an initial status is not a result, so adoptStatuses can recover a report lost in a crash
+		// an initial status is not a result, so adoptStatuses can recover a report lost in a crash
+		c.hasInitialStatus, c.results.hasResult = r.Initial, !r.Initial
 		c.timers.expire = never
 		if !r.Expired {
 			// Clamp the deadline to now. Tick would treat a past deadline as a sign

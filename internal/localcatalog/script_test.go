@@ -122,7 +122,8 @@ var verbs = map[string]func(*harness, script.Command) error{
 	},
 	"agent": func(h *harness, c script.Command) error {
 		for _, s := range h.state.Services() {
-			fmt.Fprintf(&h.log, "service %s (%v, %s)%s\n", describeService(s.Service), s.Source, h.state.Health(s.Service.ID), syncSuffix(s.Synced))
+			fmt.Fprintf(&h.log, "service %s (%v, %s)%s\n",
+				describeService(s.Service), s.Source, h.state.Health(s.Service.ID), syncSuffix(s.Synced))
 		}
 		for _, k := range h.state.Checks() {
 			fmt.Fprintf(&h.log, "check %s (%v)%s\n", describeCheck(k.Check), k.Definition.Source, syncSuffix(k.Synced))

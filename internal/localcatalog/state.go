@@ -275,7 +275,8 @@ func (s *State) RemoveCheck(now time.Duration, id string) error {
 // putCheck adds or updates a check. def must be valid.
 func (s *State) putCheck(now time.Duration, def Check) {
 	c := s.checks[def.ID]
-	exists := c != nil && !c.removed && (c.def.Probe.Kind != KindUnusable || def.Probe.Kind == KindUnusable) // a repaired check is treated as new
+	// a repaired check is treated as new
+	exists := c != nil && !c.removed && (c.def.Probe.Kind != KindUnusable || def.Probe.Kind == KindUnusable)
 	if !exists {
 		old := c
 		c = &check{status: catalog.Critical, criticalSince: never, timers: timers{never, never, never}}
@@ -426,7 +427,8 @@ type UnknownError struct {
 
 // Error returns the same text as Consul's API.
 func (e *UnknownError) Error() string {
-	return fmt.Sprintf("Unknown %s ID %q. Ensure that the %s ID is passed, not the %s name.", e.What, e.ID, e.What, e.What)
+	return fmt.Sprintf("Unknown %s ID %q. Ensure that the %s ID is passed, not the %s name.",
+		e.What, e.ID, e.What, e.What)
 }
 
 func (s *State) liveService(id string) *service {

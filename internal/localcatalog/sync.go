@@ -182,7 +182,9 @@ func (st *syncState) hasPending(group string) bool {
 // takePending removes and returns the pending call with the given ID. It returns nil if
 // there is none, or if isFetch does not match the call's kind.
 func (st *syncState) takePending(id CallID, isFetch bool) *pendingCall {
-	i := slices.IndexFunc(st.pending, func(call *pendingCall) bool { return call.id == id && (call.kind == Fetch) == isFetch })
+	i := slices.IndexFunc(st.pending, func(call *pendingCall) bool {
+		return call.id == id && (call.kind == Fetch) == isFetch
+	})
 	if i < 0 {
 		return nil
 	}
@@ -225,12 +227,16 @@ func (s *State) buildCall(group string) (Call, pendingCall) {
 				pending.checkGens[id] = c.gen
 			}
 		}
-		return Call{Kind: Deregister, Deregistration: catalog.Deregistration{Node: s.cfg.Node.Node, ServiceID: group}}, pending
+		return Call{
+			Kind: Deregister, Deregistration: catalog.Deregistration{Node: s.cfg.Node.Node, ServiceID: group},
+		}, pending
 	}
 	for id := range unsynced {
 		if c := s.checks[id]; c.removed {
 			pending.checkGens[id] = c.gen
-			return Call{Kind: Deregister, Deregistration: catalog.Deregistration{Node: s.cfg.Node.Node, CheckID: id}}, pending
+			return Call{
+				Kind: Deregister, Deregistration: catalog.Deregistration{Node: s.cfg.Node.Node, CheckID: id},
+			}, pending
 		}
 	}
 
@@ -322,7 +328,8 @@ func (s *State) handleFailure(now time.Duration, call *pendingCall, err error) {
 			action = "sync the node and its checks"
 		}
 	}
-	s.emitEvent(SyncError, call.group, "could not %s: %v; next attempt in %v", action, err, (st.retryAt - now).Round(time.Millisecond))
+	s.emitEvent(SyncError, call.group, "could not %s: %v; next attempt in %v",
+		action, err, (st.retryAt - now).Round(time.Millisecond))
 }
 
 // resetFailures clears the failure count and reports that syncing has recovered.

@@ -56,7 +56,8 @@ func (s *State) Tick(now time.Duration) {
 		}
 		traceCriticalDeregistered.Hit()
 		svc := c.def.ServiceID
-		s.emitEvent(ServiceReaped, svc, "deregistered service %s because its check %s was critical for %v", svc, c.def.ID, c.def.Policy.DeregisterAfter)
+		s.emitEvent(ServiceReaped, svc, "deregistered service %s because its check %s was critical for %v",
+			svc, c.def.ID, c.def.Policy.DeregisterAfter)
 		s.RemoveService(now, svc)
 	}
 	s.updateAliases(now)

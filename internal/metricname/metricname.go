@@ -37,7 +37,9 @@ var All = sync.OnceValue(func() (all []Definition) {
 			group = strings.TrimSpace(heading)
 		} else if head, help, ok := strings.Cut(line, ": "); ok {
 			f := strings.Fields(head)
-			all = append(all, Definition{Type: f[0], Name: f[1], Labels: f[2:], Help: strings.TrimSpace(help), Group: group})
+			all = append(all, Definition{
+				Type: f[0], Name: f[1], Labels: f[2:], Help: strings.TrimSpace(help), Group: group,
+			})
 		}
 	}
 	return all

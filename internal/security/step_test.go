@@ -146,7 +146,8 @@ func TestTheLogOverrulesHints(t *testing.T) {
 		{"an upgrade keeps the strictest server's setting", ACL, "allow=td allow deny!", Input{}, ACL, false},
 		{"also once it is complete", ACL, "allow=td allow=td deny=td", Input{}, ACL, true},
 		{"ACLs without any token protect nothing", 0, "allow allow allow", Input{}, 0, false},
-		{"a new server assumes that older ones check their tokens", 0, "old old old", Input{HasTokens: true, StartedEmpty: true}, Tokens, false},
+		{"a new server assumes that older ones check their tokens",
+			0, "old old old", Input{HasTokens: true, StartedEmpty: true}, Tokens, false},
 		{"an upgraded server does not", 0, "unset old old", Input{HasTokens: true}, 0, false},
 	} {
 		c.in.Voters = parseMembers(c.voters)

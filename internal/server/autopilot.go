@@ -203,13 +203,16 @@ func (s *Server) nextConfigFromGossip(now time.Duration) (raft.Configuration, st
 			return c, m.Name + " has moved to " + a.Addr.String()
 		case c.Contains(id) || !a.Addr.IsValid() || now < s.tasks.readdAfter[id]:
 		case foreign:
-			s.warnRejected(now, m, "cannot be added because it belongs to another cluster (%x, not %x); to move it to this cluster, stop it and wipe its data directory", uint64(a.Cluster), uint64(s.raft.Cluster()))
+			s.warnRejected(now, m, "cannot be added because it belongs to another cluster (%x, not %x); to move it to this cluster, stop it and wipe its data directory",
+				uint64(a.Cluster), uint64(s.raft.Cluster()))
 		case s.isForeign(m):
-			s.warnRejected(now, m, "cannot be added because it comes from a recovery (epoch %v) that this cluster did not take part in", a.Epoch)
+			s.warnRejected(now, m, "cannot be added because it comes from a recovery (epoch %v) that this cluster did not take part in",
+				a.Epoch)
 		case securityMismatch(s.security.Record, m) != "":
 			s.warnRejected(now, m, "cannot be added because %s", securityMismatch(s.security.Record, m))
 		case s.tooOldToJoin(a):
-			s.warnRejected(now, m, "cannot be added because it runs version %s, which does not support all commands in the log; upgrade it", a.Build)
+			s.warnRejected(now, m, "cannot be added because it runs version %s, which does not support all commands in the log; upgrade it",
+				a.Build)
 		case a.Bootstrap && a.Cluster == 0:
 			s.warnRejected(now, m, "cannot be added because it is configured to bootstrap its own cluster; restart it without -bootstrap")
 		default:

@@ -157,8 +157,9 @@ func TestDeadVotersAreRemovedIfQuorumShrinks(t *testing.T) {
 		"one of three reboots":   {initial: 3, dead: 1, want: 3},
 		"one of five reboots":    {initial: 3, added: 2, dead: 1, want: 5},
 		"two of five reboot":     {initial: 5, dead: 2, want: 5},
-		"cleanup is off":         {initial: 3, added: 1, dead: 1, want: 4, settings: func(c *state.AutopilotConfig) { c.CleanupDeadServers = false }},
-		"MinQuorum forbids it":   {initial: 3, added: 1, dead: 1, want: 4, settings: func(c *state.AutopilotConfig) { c.MinQuorum = 4 }},
+		"cleanup is off": {initial: 3, added: 1, dead: 1, want: 4,
+			settings: func(c *state.AutopilotConfig) { c.CleanupDeadServers = false }},
+		"MinQuorum forbids it": {initial: 3, added: 1, dead: 1, want: 4, settings: func(c *state.AutopilotConfig) { c.MinQuorum = 4 }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := newGroup(t, c.initial, withExpect(c.initial))

@@ -73,7 +73,8 @@ func (s *Server) runBootstrap(now time.Duration) {
 	peers, existingMember := s.initialVoters()
 	if joining := existingMember != ""; s.cfg.Bootstrap && joining != b.joining {
 		if b.joining = joining; joining {
-			s.trace(now, "bootstrap: %s already belongs to a cluster; waiting to be added to it instead of bootstrapping", existingMember)
+			s.trace(now, "bootstrap: %s already belongs to a cluster; waiting to be added to it instead of bootstrapping",
+				existingMember)
 		}
 		s.Pool.SetTags(now, s.tags()) // the leader does not add a server with the bootstrap tag
 	}

@@ -41,7 +41,8 @@ func TestLargeDeletionIsCleanedUpInBackground(t *testing.T) {
 	l.Submit(g.now, g.nextID, state.KVCommand(kv.Command{Op: kv.OpDeleteTree, Key: "many/"}))
 	g.drain()
 	if n := l.View().KV.Len(); n != 0 || countBlocked() == 0 || !l.View().KV.NeedsCompaction() {
-		t.Errorf("right after the deletion: %d keys, %d blocked watchers, cleanup pending = %v; want 0, some, true", n, countBlocked(), l.View().KV.NeedsCompaction())
+		t.Errorf("right after the deletion: %d keys, %d blocked watchers, cleanup pending = %v; want 0, some, true",
+			n, countBlocked(), l.View().KV.NeedsCompaction())
 	}
 	g.waitUntil("all watchers are woken", time.Second, func() bool { return countBlocked() == 0 })
 	g.waitUntil("the deleted entries are released", time.Second, func() bool { return !l.View().KV.NeedsCompaction() })

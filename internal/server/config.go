@@ -107,7 +107,9 @@ func (s *Server) Tune(c Config) error {
 	}
 	c.setDefaults()
 	r := &s.cfg.Raft
-	r.ElectionTimeoutMin, r.ElectionTimeoutMax, r.KeepEntries = c.Raft.ElectionTimeoutMin, c.Raft.ElectionTimeoutMax, c.Raft.KeepEntries
+	r.ElectionTimeoutMin = c.Raft.ElectionTimeoutMin
+	r.ElectionTimeoutMax = c.Raft.ElectionTimeoutMax
+	r.KeepEntries = c.Raft.KeepEntries
 	if c.SnapshotEntries != s.cfg.SnapshotEntries || c.SnapshotInterval != s.cfg.SnapshotInterval {
 		s.cfg.SnapshotEntries, s.cfg.SnapshotInterval = c.SnapshotEntries, c.SnapshotInterval
 		s.snapshots.nextAt = 0 // reschedule the next snapshot

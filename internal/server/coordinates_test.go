@@ -34,7 +34,8 @@ func TestCoordinatesAreWrittenInBatches(t *testing.T) {
 	const nodes = 300
 	for i := range nodes {
 		g.nextID++
-		follower.Submit(g.now, g.nextID, state.RegisterCommand(catalog.Registration{Node: catalog.Node{Node: fmt.Sprint("web-", i), Address: "10.1.0.1"}}))
+		follower.Submit(g.now, g.nextID,
+			state.RegisterCommand(catalog.Registration{Node: catalog.Node{Node: fmt.Sprint("web-", i), Address: "10.1.0.1"}}))
 		g.wait(g.nextID)
 	}
 	before := follower.View().Index

@@ -88,7 +88,9 @@ func (s *Server) rewriteCommand(kind state.CommandKind, cmd []byte) [][]byte {
 	case c.Op == catalog.OpRegister:
 		node, _ := s.machine.View.Catalog.Node(r.Node.Node, nil)
 		if _, isMember := s.Pool.Member(r.Node.Node); node != nil && !isMember && s.isDeferred(node) {
-			return [][]byte{state.DeregisterCommand(catalog.Deregistration{Node: node.Node, CheckID: catalog.SerfHealth}), cmd}
+			return [][]byte{
+				state.DeregisterCommand(catalog.Deregistration{Node: node.Node, CheckID: catalog.SerfHealth}), cmd,
+			}
 		}
 	}
 	return [][]byte{cmd}
@@ -119,7 +121,10 @@ func (s *Server) checkTxnDeletions(kind state.CommandKind, payload []byte) (errs
 			name = n.Node
 		}
 		if hasTimedSession(v.KV, name) {
-			errs = append(errs, state.OpError{Op: i, What: fmt.Sprintf("failed to delete node %q, it has a session with a TTL and no checks: destroy the session first, or deregister the node so that it is removed when the session expires", name)})
+			errs = append(errs, state.OpError{
+				Op: i, What: fmt.Sprintf(
+					"failed to delete node %q, it has a session with a TTL and no checks: destroy the session first, or deregister the node so that it is removed when the session expires", name),
+			})
 		}
 	}
 	return errs
@@ -136,7 +141,8 @@ func (s *Server) checkRename(n catalog.Node) error {
 	if old == nil || strings.EqualFold(old.Node, n.Node) || !hasTimedSession(v.KV, old.Node) {
 		return nil
 	}
-	return fmt.Errorf("rename node %q to %q: the node has a session with a TTL and no checks; destroy the session, or wait until it expires", old.Node, n.Node)
+	return fmt.Errorf("rename node %q to %q: the node has a session with a TTL and no checks; destroy the session, or wait until it expires",
+		old.Node, n.Node)
 }
 
 // checkRegistration calls checkRename if the command is a registration.

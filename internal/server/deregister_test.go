@@ -43,7 +43,9 @@ func TestNodeRemovalWaitsForTimedSessions(t *testing.T) {
 					t.Fatal("acquire = false, want true")
 				}
 				f.up = false
-				g.waitUntil("the node is critical", time.Minute, func() bool { return nodeStatus(g.leader(), f.cfg.Name) == catalog.Critical })
+				g.waitUntil("the node is critical", time.Minute, func() bool {
+					return nodeStatus(g.leader(), f.cfg.Name) == catalog.Critical
+				})
 				g.renew(g.leader(), "timed")
 				renewed := g.now
 				removeNode(g, f.cfg.Name)
@@ -120,7 +122,8 @@ func TestTransactionCannotDeleteNodeWithTimedSession(t *testing.T) {
 	remove := state.TxnCommand([]state.Operation{setKey("a", "1"), nodeOperation(state.VerbDelete, "ext")})
 	resp := g.request(l, remove)
 	out, err := state.DecodeOutcome(resp.Result.Data)
-	if err != nil || resp.Err != nil || resp.Result.OK || len(out.Errors) != 1 || out.Errors[0].Op != 1 || g.allHaveKey("a") || !g.sessionExists("timed") {
+	if err != nil || resp.Err != nil || resp.Result.OK || len(out.Errors) != 1 || out.Errors[0].Op != 1 ||
+		g.allHaveKey("a") || !g.sessionExists("timed") {
 		t.Errorf("transaction = %+v, %+v, %v; want operation 1 to fail and nothing to change", resp, out, err)
 	}
 	g.requestKV(l, kv.Command{Op: kv.OpSessionDestroy, Session: "timed"})

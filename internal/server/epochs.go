@@ -167,7 +167,8 @@ func (s *Server) admitsMessage(now time.Duration, m *raft.Message) bool {
 	case m.Term.Epoch() > term.Epoch():
 		// A voter's own message is enough, because gossip may be down.
 		return s.epochs.voter.epoch >= m.Term.Epoch() || s.recovery != nil || s.mayHaveRecovered(m.From)
-	case s.isLeader() && s.raft.Epoch() > 0 && s.levelOfServer(m.From) < epochAwareLevel && !s.raft.Config().IsVoter(m.From):
+	case s.isLeader() && s.raft.Epoch() > 0 && s.levelOfServer(m.From) < epochAwareLevel &&
+		!s.raft.Config().IsVoter(m.From):
 		// Such a server adopts the leader's term, and then campaigns with the old history.
 		s.warnRejected(now, swim.Member{ID: string(m.From), Name: s.nameOf(m.From), Addr: s.addrOf(m.From)},
 			"runs an older release and has a log from before the recovery; stop it and remove its raft directory")
@@ -189,7 +190,8 @@ func (s *Server) missedRecoveryReason() string {
 	case r.source != "":
 		source = r.source
 	}
-	reason := fmt.Sprintf("the cluster was recovered without this server (epoch %v), according to %s. %s", s.knownEpoch(), source, drill)
+	reason := fmt.Sprintf("the cluster was recovered without this server (epoch %v), according to %s. %s",
+		s.knownEpoch(), source, drill)
 	switch {
 	case r.server && drill != "":
 		return reason + "Otherwise, this server may have writes that the recovered cluster lacks. To join that cluster, " +

@@ -103,7 +103,8 @@ func (s *Server) traceIsolation(now time.Duration, name string) {
 // isolationTimeout.
 func (s *Server) transferIfIsolated(now time.Duration) {
 	i := &s.tasks.isolation
-	if i.since == 0 || now < i.since+isolationTimeout || i.lastTransfer > 0 && now < i.lastTransfer+isolationTransferBackoff {
+	if i.since == 0 || now < i.since+isolationTimeout ||
+		i.lastTransfer > 0 && now < i.lastTransfer+isolationTransferBackoff {
 		return
 	}
 	to, ok := s.successor()

@@ -29,7 +29,8 @@ func TestIsolatedLeaderMarksNoNodeFailed(t *testing.T) {
 		g.advance(100 * time.Millisecond)
 		for _, n := range g.nodes {
 			if current := g.leader(); n != l && nodeStatus(current, n.cfg.Name) != catalog.Passing {
-				t.Fatalf("at %v: %s is %s according to %s, want passing", g.now, n.cfg.Name, nodeStatus(current, n.cfg.Name), current.cfg.Name)
+				t.Fatalf("at %v: %s is %s according to %s, want passing",
+					g.now, n.cfg.Name, nodeStatus(current, n.cfg.Name), current.cfg.Name)
 			}
 		}
 	}

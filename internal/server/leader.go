@@ -57,8 +57,10 @@ func newLeaderTasks() leaderTasks {
 		pending:      map[string]pendingChange{},
 		unknownSince: map[string]time.Duration{},
 
-		rejected:       map[string]string{},
-		autopilotState: autopilotState{healthRecords: map[raft.NodeID]*healthRecord{}, readdAfter: map[raft.NodeID]time.Duration{}},
+		rejected: map[string]string{},
+		autopilotState: autopilotState{
+			healthRecords: map[raft.NodeID]*healthRecord{}, readdAfter: map[raft.NodeID]time.Duration{},
+		},
 	}
 }
 

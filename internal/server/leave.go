@@ -77,7 +77,9 @@ func (s *Server) advanceLeave(now time.Duration) {
 		case s.isAlone() || responded && s.handleLeaveResponse(now, l) && !s.wasReadmitted(l):
 			s.finishLeave(state.Result{OK: true})
 		case now >= l.giveUpAt:
-			s.finishLeave(state.Result{Err: fmt.Sprintf("%s cannot leave now and will keep running: %v", s.cfg.Name, l.lastErr)})
+			s.finishLeave(state.Result{
+				Err: fmt.Sprintf("%s cannot leave now and will keep running: %v", s.cfg.Name, l.lastErr),
+			})
 		case l.command != nil || now < l.retryAt:
 			return
 		default:
@@ -88,7 +90,9 @@ func (s *Server) advanceLeave(now time.Duration) {
 			if l.target == s.cfg.ID {
 				cmd = RemovePeerCommand(l.target, "")
 			}
-			l.command = &write{localResponse: &l.response, tryAnyServer: true, cmd: cmd, deadline: now + s.cfg.HoldTimeout}
+			l.command = &write{
+				localResponse: &l.response, tryAnyServer: true, cmd: cmd, deadline: now + s.cfg.HoldTimeout,
+			}
 			l.configIndex = s.raft.ConfigIndex()
 			s.addWrite(now, l.command)
 		}
@@ -161,7 +165,8 @@ func (s *Server) nextToRemove(h Health) raft.NodeID {
 		}
 	}
 	remaining := h.numVoters() - 1
-	if h.Servers[self].Voter && 2*(remaining-len(failed)) <= remaining && len(failed) > 0 && s.machine.View.AutopilotConfig().CleanupDeadServers {
+	if h.Servers[self].Voter && 2*(remaining-len(failed)) <= remaining && len(failed) > 0 &&
+		s.machine.View.AutopilotConfig().CleanupDeadServers {
 		return failed[0]
 	}
 	return s.cfg.ID
@@ -173,7 +178,8 @@ func (s *Server) nextToRemove(h Health) raft.NodeID {
 func (s *Server) anyServer() raft.NodeID {
 	var ids []raft.NodeID
 	for _, m := range s.Pool.Members() {
-		if a := agenttags.ParseAgent(m); a.Server && m.State.Live() && a.Cluster == s.raft.Cluster() && m.ID != string(s.cfg.ID) {
+		if a := agenttags.ParseAgent(m); a.Server && m.State.Live() &&
+			a.Cluster == s.raft.Cluster() && m.ID != string(s.cfg.ID) {
 			ids = append(ids, raft.NodeID(m.ID))
 		}
 	}

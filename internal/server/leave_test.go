@@ -59,7 +59,9 @@ func TestLeaveIsRejectedWithReasonIfQuorumNeedsServer(t *testing.T) {
 	down.up = false
 	start := g.now
 	r := g.requestLeave(other)
-	for _, want := range []string{other.cfg.Name + " cannot leave", "only 1 of the 2", "no quorum", "restart or remove " + down.cfg.Name + " first"} {
+	for _, want := range []string{
+		other.cfg.Name + " cannot leave", "only 1 of the 2", "no quorum", "restart or remove " + down.cfg.Name + " first",
+	} {
 		if !strings.Contains(r.Err, want) {
 			t.Errorf("error does not contain %q: %s", want, r.Err)
 		}

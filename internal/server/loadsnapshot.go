@@ -102,7 +102,8 @@ func (s *Server) replaceView(now time.Duration, v *state.View) (replaced *state.
 	s.view.Store(v)
 	s.divergence.state, s.divergence.unproven = difference{}, false // the state is the leader's now
 	s.maybeHash(now)
-	s.trace(now, "snapshot: installed the leader's snapshot at index %d; %d entries left to apply", v.Index, len(backlog))
+	s.trace(now, "snapshot: installed the leader's snapshot at index %d; %d entries left to apply",
+		v.Index, len(backlog))
 	s.releaseReads(now)
 	return replaced
 }

@@ -89,7 +89,8 @@ func TestSecondSnapshotSupersedesFirst(t *testing.T) {
 	g.finishLoad(loader)
 	g.drain()
 	if loader.value("a") != "new" || loader.View().Index != leader.View().Index {
-		t.Errorf("after loading: index = %d, a = %q; want index %d and the new value", loader.View().Index, loader.value("a"), leader.View().Index)
+		t.Errorf("after loading: index = %d, a = %q; want index %d and the new value",
+			loader.View().Index, loader.value("a"), leader.View().Index)
 	}
 }
 
@@ -116,7 +117,8 @@ func TestLoadingServerDoesNotBecomeLeader(t *testing.T) {
 // driver iteration, they are treated as separate snapshots.
 func TestBackToBackSnapshotsStaySeparate(t *testing.T) {
 	g := newGroup(t, 0, nil)
-	n := g.start(0, nil, diskLog{stored: raft.Stored{Hard: raft.HardState{Cluster: 7, Term: 1}}}) // with an empty disk it would query its peers first
+	// with an empty disk it would query its peers first
+	n := g.start(0, nil, diskLog{stored: raft.Stored{Hard: raft.HardState{Cluster: 7, Term: 1}}})
 	sendChunk := func(index raft.Index, offset uint64, last bool) {
 		m := raft.Message{From: "id-2", To: n.cfg.ID, Cluster: 7, Term: 1, Body: raft.SnapshotPart{
 			Meta:   raft.SnapshotMeta{Index: index, Term: 1, Config: raft.Configuration{Voters: []raft.Peer{{ID: "id-2"}}}},

@@ -132,7 +132,8 @@ func (s *Server) memberChanged(e swim.Event) {
 	s.recordReaped(e)
 	s.membersChanged = true
 	// Scan the members only if some report is, or may become, later than the log's epoch.
-	s.epochs.stale = s.epochs.stale || max(agenttags.ParseAgent(e.Member).Epoch, s.epochs.latest().epoch) > s.raft.Epoch()
+	s.epochs.stale = s.epochs.stale ||
+		max(agenttags.ParseAgent(e.Member).Epoch, s.epochs.latest().epoch) > s.raft.Epoch()
 	if a := agenttags.ParseAgent(e.Member); a.Server && a.Addr.IsValid() {
 		id := raft.NodeID(e.Member.ID)
 		d.serversChanged, s.security.stale = true, true

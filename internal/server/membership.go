@@ -25,7 +25,9 @@ import (
 //
 // Errors come from checkQuorum or [raft.Raft.ChangeMembers]. The caller retries later,
 // passing the time of its first attempt as since.
-func (s *Server) changeConfig(now time.Duration, next raft.Configuration, since time.Duration) (raft.Index, raft.Term, error) {
+func (s *Server) changeConfig(
+	now time.Duration, next raft.Configuration, since time.Duration,
+) (raft.Index, raft.Term, error) {
 	if err := s.checkQuorum(now, next, since); err != nil {
 		return 0, 0, err
 	}
@@ -62,7 +64,8 @@ func (s *Server) checkQuorum(now time.Duration, next raft.Configuration, since t
 	case responsive > n/2 || sameVoters(next, s.raft.Config()):
 		return nil
 	}
-	return fmt.Errorf("only %d of the %d remaining voters would be reachable (%w); restart or remove %s first", responsive, n, errNoQuorum, strings.Join(unresponsive, " and "))
+	return fmt.Errorf("only %d of the %d remaining voters would be reachable (%w); restart or remove %s first",
+		responsive, n, errNoQuorum, strings.Join(unresponsive, " and "))
 }
 
 // isResponsive reports whether a server is this leader itself, or has responded
@@ -75,7 +78,8 @@ func (s *Server) isResponsive(now time.Duration, id raft.NodeID, since time.Dura
 	}
 	peers := s.raft.Peers()
 	i := slices.IndexFunc(peers, func(p raft.PeerStatus) bool { return p.ID == id })
-	return i >= 0 && peers[i].State == "replicate" && peers[i].Silent < min(now-since-s.heartbeatInterval(), responsiveHeartbeats*s.heartbeatInterval())
+	return i >= 0 && peers[i].State == "replicate" &&
+		peers[i].Silent < min(now-since-s.heartbeatInterval(), responsiveHeartbeats*s.heartbeatInterval())
 }
 
 // responsiveHeartbeats is how many heartbeat intervals a server counts as responsive
@@ -83,7 +87,9 @@ func (s *Server) isResponsive(now time.Duration, id raft.NodeID, since time.Dura
 const responsiveHeartbeats = 4
 
 func sameVoters(a, b raft.Configuration) bool {
-	return len(a.Voters) == len(b.Voters) && !slices.ContainsFunc(a.Voters, func(p raft.Peer) bool { return !b.IsVoter(p.ID) })
+	return len(a.Voters) == len(b.Voters) && !slices.ContainsFunc(a.Voters, func(p raft.Peer) bool {
+		return !b.IsVoter(p.ID)
+	})
 }
 
 // removePeer executes an operator's command to remove a server from the configuration,
@@ -95,7 +101,8 @@ func (s *Server) removePeer(now time.Duration, w *write, a adminCommand) {
 	c := s.raft.Config()
 	p, ok := s.findPeer(c, a)
 	if !ok {
-		s.reject(w, "remove peer: no server in the Raft configuration has the %s; run 'praetor operator raft list-peers' to list the servers", a.describeTarget())
+		s.reject(w, "remove peer: no server in the Raft configuration has the %s; run 'praetor operator raft list-peers' to list the servers",
+			a.describeTarget())
 		return
 	}
 	name := s.nameOf(p.ID)

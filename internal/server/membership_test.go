@@ -34,7 +34,8 @@ func TestVoterRemovalRequiresResponsiveQuorum(t *testing.T) {
 				}
 				err := l.checkQuorum(g.now, c, 0)
 				if want := 2*responsive > voters-1; (err == nil) != want {
-					t.Errorf("%d of %d voters unresponsive: wrong result for removing %s (unresponsive = %v): checkQuorum() = %v", unresponsive, voters, n.cfg.Name, n.partitioned, err)
+					t.Errorf("%d of %d voters unresponsive: wrong result for removing %s (unresponsive = %v): checkQuorum() = %v",
+						unresponsive, voters, n.cfg.Name, n.partitioned, err)
 				}
 			}
 		}

@@ -153,7 +153,8 @@ func TestRemovePeerRespondsAfterCommit(t *testing.T) {
 		}
 		via := g.find(func(n *node) bool { return !n.isLeader() })
 		res := g.mustApply(via, cmd)
-		if l := g.leader(); l.raft.Config().Contains(f.cfg.ID) || uint64(l.raft.ConfigIndex()) != res.Index || l.raft.Committed() < l.raft.ConfigIndex() {
+		if l := g.leader(); l.raft.Config().Contains(f.cfg.ID) || uint64(l.raft.ConfigIndex()) != res.Index ||
+			l.raft.Committed() < l.raft.ConfigIndex() {
 			t.Errorf("by %s: got index %d and configuration %v, want the index of the committed removal", by, res.Index, l.raft.Config())
 		}
 	}

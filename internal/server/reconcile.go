@@ -123,7 +123,8 @@ func (s *Server) reconcileUnknown(now time.Duration, node *catalog.Node) []byte 
 	}
 	if now < StartupGrace {
 		unknownNodeSkipped.Hit()
-		s.tasks.nextFullReconcile = min(s.tasks.nextFullReconcile, StartupGrace) // check again when the grace period ends
+		// check again when the grace period ends
+		s.tasks.nextFullReconcile = min(s.tasks.nextFullReconcile, StartupGrace)
 		return nil
 	}
 	since, ok := s.tasks.unknownSince[node.Node]

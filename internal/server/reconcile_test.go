@@ -164,7 +164,8 @@ func TestSnapshotLimitsLogSize(t *testing.T) {
 	}
 	restartedAgain := g.start(i, snapshotOften, restarted.log) // this time from its own snapshot
 	if restartedAgain.View().Index < uint64(restartedAgain.log.stored.Snapshot.Index) || restartedAgain.View().Index == 0 {
-		t.Errorf("index after restart = %d, want at least the snapshot index %d", restartedAgain.View().Index, restartedAgain.log.stored.Snapshot.Index)
+		t.Errorf("index after restart = %d, want at least the snapshot index %d",
+			restartedAgain.View().Index, restartedAgain.log.stored.Snapshot.Index)
 	}
 }
 
@@ -221,7 +222,9 @@ func TestRejectedReconciliationDoesNotFloodLog(t *testing.T) {
 		Checks: []catalog.Check{serfHealthCheck("zz-claims-its-id", catalog.Passing, "")},
 	}))
 	before := l.raft.LastIndex()
-	g.waitUntil("the follower is registered again", 3*DefaultReconcileInterval, func() bool { return nodeStatus(l, f.cfg.Name) == catalog.Passing })
+	g.waitUntil("the follower is registered again", 3*DefaultReconcileInterval, func() bool {
+		return nodeStatus(l, f.cfg.Name) == catalog.Passing
+	})
 	if n := l.raft.LastIndex() - before; n > 20 {
 		t.Errorf("log grew by %d entries, want at most 20", n)
 	}

@@ -110,7 +110,9 @@ func (s *Server) startRecovery(now time.Duration) {
 		s.discoveryDeadline = now + s.cfg.DiscoveryTimeout
 	}
 	if s.cfg.Recovery != nil {
-		s.recovery = &recovery{epoch: s.raft.Epoch(), reports: map[raft.NodeID]receivedReport{}, nextSurvey: now, blockedAt: now}
+		s.recovery = &recovery{
+			epoch: s.raft.Epoch(), reports: map[raft.NodeID]receivedReport{}, nextSurvey: now, blockedAt: now,
+		}
 	}
 }
 
@@ -241,14 +243,16 @@ func (s *Server) decideRecovery(now time.Duration, others []raft.NodeID) {
 	// A sole voter always starts an epoch. It may be a copy, and nothing else would tell it from
 	// the original.
 	old := s.raft.Config()
-	if sameVoters(members, old) && len(old.Voters) > 1 && !old.Joint() && !s.raft.Newcomer() && maxEpoch <= s.raft.Epoch() {
+	if sameVoters(members, old) && len(old.Voters) > 1 && !old.Joint() &&
+		!s.raft.Newcomer() && maxEpoch <= s.raft.Epoch() {
 		s.warn(now, "recovery: not needed because the listed servers are already the voters")
 		s.endRecovery(RecoveryIgnored)
 	} else if err := s.raft.Recover(now, members, s.raft.NextEpoch(maxEpoch, s.cfg.Recovery.Unix)); err != nil {
 		s.out.Fatal = err
 	} else {
 		r.applied = true
-		s.warn(now, "recovery: continuing after index %d in epoch %v with %v; previous configuration: %v", s.raft.LastIndex()-1, s.raft.Epoch(), members, old)
+		s.warn(now, "recovery: continuing after index %d in epoch %v with %v; previous configuration: %v",
+			s.raft.LastIndex()-1, s.raft.Epoch(), members, old)
 	}
 }
 

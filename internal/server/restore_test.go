@@ -146,7 +146,8 @@ func TestRestoreReleasesBackupAndOldKeys(t *testing.T) {
 	g.advance(10 * time.Second)
 	runtime.GC()
 	if older.Value() != nil || replaced.Value() != nil || backup.Value() != nil {
-		t.Errorf("still in memory: older keys %t, replaced keys %t, backup %t", older.Value() != nil, replaced.Value() != nil, backup.Value() != nil)
+		t.Errorf("still in memory: older keys %t, replaced keys %t, backup %t",
+			older.Value() != nil, replaced.Value() != nil, backup.Value() != nil)
 	}
 	runtime.KeepAlive(l)
 }

@@ -113,14 +113,16 @@ func (s *Server) notAdmittedReason() string {
 	cluster := security.Record{Mode: serverlist.FollowMode(0, s.Pool.Members(), s.cfg.Datacenter, agenttags.Identity{})}
 	var names []string
 	for _, m := range s.Pool.Members() {
-		if a, sec := agenttags.ParseAgent(m), agenttags.ParseSecurity(m); a.Server && a.Cluster != 0 && sec.Live && sec.HasSettings {
+		if a, sec := agenttags.ParseAgent(m), agenttags.ParseSecurity(m); a.Server &&
+			a.Cluster != 0 && sec.Live && sec.HasSettings {
 			cluster.Voters = append(cluster.Voters, security.Voter{ID: m.ID, Settings: sec.Settings})
 			names = append(names, m.Name)
 		}
 	}
 	if reason := securityMismatch(cluster, s.Pool.Self()); reason != "" && names != nil {
 		slices.Sort(names)
-		return fmt.Sprintf("this server cannot be added to the cluster of %s because %s", strings.Join(names, ", "), reason)
+		return fmt.Sprintf("this server cannot be added to the cluster of %s because %s",
+			strings.Join(names, ", "), reason)
 	}
 	return ""
 }

@@ -108,7 +108,8 @@ func New(now time.Duration, cfg Config, stored raft.Stored, snapshot *state.View
 		snapshotIndex = snapshot.Index
 	}
 	if want := uint64(stored.Snapshot.Index); snapshotIndex != want {
-		return nil, fmt.Errorf("server: the snapshot is at index %d, but the log expects a snapshot at index %d", snapshotIndex, want)
+		return nil, fmt.Errorf("server: the snapshot is at index %d, but the log expects a snapshot at index %d",
+			snapshotIndex, want)
 	}
 	s := &Server{
 		cfg:         cfg,

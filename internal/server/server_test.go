@@ -441,7 +441,9 @@ func TestServerIsFoundAfterNameAndAddressChange(t *testing.T) {
 func TestTransactionOnFollowerIsAppliedOnAll(t *testing.T) {
 	g := newGroup(t, 3, withExpect(3))
 	g.leader()
-	resp := g.request(g.follower(), state.TxnCommand([]state.Operation{setKey("a", "1"), nodeOperation(state.VerbSet, "x"), keyOperation(state.VerbGet, "a")}))
+	resp := g.request(g.follower(), state.TxnCommand([]state.Operation{
+		setKey("a", "1"), nodeOperation(state.VerbSet, "x"), keyOperation(state.VerbGet, "a"),
+	}))
 	out, err := state.DecodeOutcome(resp.Result.Data)
 	if resp.Err != nil || err != nil || len(out.Results) != 3 || string(out.Results[2].Entry.Value) != "1" {
 		t.Fatalf("transaction = %+v: %+v, %v; want 3 results", resp, out, err)

@@ -155,7 +155,8 @@ func (s *Server) gossipHealth(p raft.Peer) ServerHealth {
 		h.Address = a.String()
 	}
 	switch {
-	case m.State.Gone(), m.State.Live() && !agenttags.ParseAgent(m).Server: // a server that became a client counts as having left
+	case m.State.Gone(), m.State.Live() && !agenttags.ParseAgent(m).Server:
+		// a server that became a client counts as having left
 		h.Gossip = "left"
 	case m.State == swim.Dead:
 		h.Gossip = "failed"
@@ -190,7 +191,8 @@ func appendHealth(dst []byte, h Health) []byte {
 		for _, b := range [...]bool{s.Leader, s.Voter, s.Healthy} {
 			dst = wire.AppendBool(dst, b)
 		}
-		dst = wire.AppendUvarints(dst, uint64(s.StableFor), uint64(s.LastContact), uint64(s.LastTerm), uint64(s.LastIndex))
+		dst = wire.AppendUvarints(dst, uint64(s.StableFor), uint64(s.LastContact),
+			uint64(s.LastTerm), uint64(s.LastIndex))
 	}
 	return dst
 }
@@ -202,7 +204,8 @@ func DecodeHealth(b []byte) (Health, error) {
 	for range r.CountUpTo(12, maxHealthServers, "servers") { // 12 bytes is the minimum encoded size
 		readString := func() string { return r.String(maxHealthStringLen) }
 		h.Servers = append(h.Servers, ServerHealth{
-			ID: raft.NodeID(readString()), Name: readString(), Address: readString(), Gossip: readString(), Version: readString(),
+			ID: raft.NodeID(readString()), Name: readString(), Address: readString(),
+			Gossip: readString(), Version: readString(),
 			Leader: r.Bool(), Voter: r.Bool(), Healthy: r.Bool(),
 			StableFor: time.Duration(r.Uvarint()), LastContact: time.Duration(r.Uvarint()),
 			LastTerm: raft.Term(r.Uvarint()), LastIndex: raft.Index(r.Uvarint()),

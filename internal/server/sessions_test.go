@@ -204,7 +204,8 @@ func TestFailedCheckEndsSessionAtSameIndex(t *testing.T) {
 		criticalIndex = c.ModifyIndex
 	}
 	if e, _ := v.KV.Get("a", nil); endedIndex != criticalIndex || e.ModifyIndex != criticalIndex || e.Session != "" {
-		t.Errorf("node became critical at index %d, session ended at %d, lock is %+v; want all changed at the same index", criticalIndex, endedIndex, e)
+		t.Errorf("node became critical at index %d, session ended at %d, lock is %+v; want all changed at the same index",
+			criticalIndex, endedIndex, e)
 	}
 	if g.acquire(l, "a", "other") || !g.sessionExists("other") {
 		t.Error("lock-delay was not enforced, or an unrelated session was invalidated")
@@ -216,7 +217,9 @@ func TestSessionDependsOnItsNodeAndChecks(t *testing.T) {
 	l := g.leader()
 	register := func(checks ...catalog.Check) {
 		t.Helper()
-		r := catalog.Registration{Node: catalog.Node{Node: "web1", Address: "10.1.0.1"}, Checks: checks, Service: &catalog.Service{Service: "web"}}
+		r := catalog.Registration{
+			Node: catalog.Node{Node: "web1", Address: "10.1.0.1"}, Checks: checks, Service: &catalog.Service{Service: "web"},
+		}
 		if resp := g.request(l, state.RegisterCommand(r)); resp.Err != nil || resp.Result.Err != "" {
 			t.Fatalf("register: %+v", resp)
 		}
@@ -228,8 +231,12 @@ func TestSessionDependsOnItsNodeAndChecks(t *testing.T) {
 		invalidate func()
 	}{
 		{"a check is critical", func() { register(disk(catalog.Critical)) }},
-		{"a check is deregistered", func() { g.request(l, state.DeregisterCommand(catalog.Deregistration{Node: "web1", CheckID: "disk"})) }},
-		{"a service is deregistered with its check", func() { g.request(l, state.DeregisterCommand(catalog.Deregistration{Node: "web1", ServiceID: "web"})) }},
+		{"a check is deregistered", func() {
+			g.request(l, state.DeregisterCommand(catalog.Deregistration{Node: "web1", CheckID: "disk"}))
+		}},
+		{"a service is deregistered with its check", func() {
+			g.request(l, state.DeregisterCommand(catalog.Deregistration{Node: "web1", ServiceID: "web"}))
+		}},
 		{"a transaction deletes a check", func() {
 			row := catalog.Registration{Node: catalog.Node{Node: "web1"}, Checks: []catalog.Check{{CheckID: "disk"}}}
 			missing := state.Operation{Verb: state.VerbGet, Entry: &kv.Entry{Key: "missing"}}
@@ -340,7 +347,8 @@ func TestManySessionsExpireTogether(t *testing.T) {
 	l = g.leader()
 	g.waitUntil("all sessions expire", 2*sessionTTL, func() bool { return !l.View().KV.HasSessions() })
 	if ts := &l.tasks.timers; len(ts.heap)+len(ts.bySession)+len(ts.expiring) > 0 {
-		t.Errorf("the leader still has %d timers, %d TTLs and %d pending expirations, want none", len(ts.heap), len(ts.bySession), len(ts.expiring))
+		t.Errorf("the leader still has %d timers, %d TTLs and %d pending expirations, want none",
+			len(ts.heap), len(ts.bySession), len(ts.expiring))
 	}
 }
 
@@ -371,10 +379,12 @@ func TestQueriesEndWithTheirSession(t *testing.T) {
 	}
 	destroyed := g.requestKV(l, kv.Command{Op: kv.OpSessionDestroy, Session: "s"})
 	if exists("bound") || !exists("kept") || !exists("free") || !exists("moved") {
-		t.Errorf("after destroy (%+v): bound %v, kept %v, free %v, moved %v; want only bound deleted", destroyed, exists("bound"), exists("kept"), exists("free"), exists("moved"))
+		t.Errorf("after destroy (%+v): bound %v, kept %v, free %v, moved %v; want only bound deleted",
+			destroyed, exists("bound"), exists("kept"), exists("free"), exists("moved"))
 	}
 	g.request(l, state.DeregisterCommand(catalog.Deregistration{Node: "outside"}))
 	if exists("kept") || exists("moved") || !exists("free") {
-		t.Errorf("after deregistering the session's node: kept %v, moved %v, free %v; want only free to exist", exists("kept"), exists("moved"), exists("free"))
+		t.Errorf("after deregistering the session's node: kept %v, moved %v, free %v; want only free to exist",
+			exists("kept"), exists("moved"), exists("free"))
 	}
 }

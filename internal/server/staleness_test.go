@@ -77,7 +77,9 @@ func TestLastContactReportsDataAge(t *testing.T) {
 				t.Errorf("LastContact() after a restart in a partition = %v, want UnknownAge", age)
 			}
 			restarted.partitioned = false
-			g.waitUntil("the restarted server has caught up", 5*time.Second, func() bool { return restarted.LastContact(g.now) < 200*time.Millisecond })
+			g.waitUntil("the restarted server has caught up", 5*time.Second, func() bool {
+				return restarted.LastContact(g.now) < 200*time.Millisecond
+			})
 			if e, _ := restarted.View().KV.Get("a", nil); e == nil || string(e.Value) != "2" {
 				t.Errorf("Get(a) = %v on a server that reports being current, want value 2", e)
 			}

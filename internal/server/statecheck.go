@@ -92,7 +92,8 @@ func (s *Server) maybeHash(now time.Duration) {
 	if !h.hashing && v.Index == uint64(h.own.At.Index) && v.Term == uint64(h.own.At.Term) {
 		h.hashing, s.out.Hash = true, &HashTask{View: v, round: h.own, started: now}
 	} else {
-		h.own.At, h.completedRound = raft.Position{}, h.completedRound && h.hashing // it asks for another round if it is idle
+		// it asks for another round if it is idle
+		h.own.At, h.completedRound = raft.Position{}, h.completedRound && h.hashing
 	}
 }
 

@@ -84,7 +84,8 @@ func (s *Server) publishStatus(now time.Duration) {
 		st.LeaderSince = old.LeaderSince
 	}
 	st.Identity, st.BlockedReason = s.identity(), s.blockedReason()
-	sameConfig := old != nil && old.ConfigIndex == st.ConfigIndex && old.configTerm == st.configTerm && st.ConfigIndex > 0
+	sameConfig := old != nil && old.ConfigIndex == st.ConfigIndex &&
+		old.configTerm == st.configTerm && st.ConfigIndex > 0
 	if sameConfig {
 		st.Config = old.Config
 	} else {

@@ -27,7 +27,9 @@ func TestStatusReportsConfigurationReplacedAtSameIndex(t *testing.T) {
 	}
 	appendConfig := func(term raft.Term, learner raft.NodeID) raft.AppendRequest {
 		c := raft.Configuration{Voters: []raft.Peer{{ID: "a"}, {ID: "b"}, {ID: "c"}}, Learners: []raft.Peer{{ID: learner}}}
-		return raft.AppendRequest{Entries: []raft.Entry{{Index: 1, Term: term, Kind: raft.EntryConfig, Data: raft.AppendConfiguration(nil, c)}}}
+		return raft.AppendRequest{
+			Entries: []raft.Entry{{Index: 1, Term: term, Kind: raft.EntryConfig, Data: raft.AppendConfiguration(nil, c)}},
+		}
 	}
 	receive("b", 1, appendConfig(1, "d"))
 	receive("c", 2, raft.Heartbeat{})

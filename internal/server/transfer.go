@@ -15,7 +15,8 @@ func (s *Server) startTransfer(now time.Duration, w *write, to raft.NodeID) {
 	if to == "" {
 		var ok bool
 		if to, ok = s.successor(); !ok {
-			s.reject(w, "transfer leadership: no other voter is responding to %s; run 'praetor operator autopilot health' to see which servers are down", s.nameOf(s.cfg.ID))
+			s.reject(w, "transfer leadership: no other voter is responding to %s; run 'praetor operator autopilot health' to see which servers are down",
+				s.nameOf(s.cfg.ID))
 			return
 		}
 	}
@@ -29,7 +30,8 @@ func (s *Server) startTransfer(now time.Duration, w *write, to raft.NodeID) {
 	case errors.Is(err, raft.ErrNotVoter):
 		s.reject(w, "transfer leadership: no voter has the ID %q; run 'praetor operator raft list-peers' to list the voters", to)
 	case errors.Is(err, raft.ErrTransferring):
-		s.reject(w, "transfer leadership to %s: a transfer to %s is in progress; try again in a second", s.nameOf(to), s.nameOf(s.raft.Status().Transfer))
+		s.reject(w, "transfer leadership to %s: a transfer to %s is in progress; try again in a second",
+			s.nameOf(to), s.nameOf(s.raft.Status().Transfer))
 	default:
 		s.queueForRetry(w) // no longer the leader; retry on the next one
 	}
@@ -44,7 +46,8 @@ func (s *Server) finishTransfers() {
 		case leader == w.to:
 			s.finish(w, state.Result{OK: true}, nil)
 		case s.isLeader() && s.raft.Status().Transfer == "":
-			s.reject(w, "transfer leadership to %s: it did not take over within an election timeout, so %s remains the leader; run 'praetor operator autopilot health' to check the target server", s.nameOf(w.to), s.nameOf(leader))
+			s.reject(w, "transfer leadership to %s: it did not take over within an election timeout, so %s remains the leader; run 'praetor operator autopilot health' to check the target server",
+				s.nameOf(w.to), s.nameOf(leader))
 		case leader != "" && !s.isLeader():
 			s.reject(w, "transfer leadership to %s: %s was elected instead", s.nameOf(w.to), s.nameOf(leader))
 		default:

@@ -75,7 +75,8 @@ func (s *Server) levelBlocker(level state.Level) string {
 		switch a := agenttags.ParseAgent(m); {
 		case a.Datacenter != s.cfg.Datacenter || s.isForeign(m):
 		case a.Level < level:
-			return fmt.Sprintf("%s runs version %s, which does not support it: upgrade that server, or use 'praetor force-leave' if it is gone", m.Name, a.Build)
+			return fmt.Sprintf("%s runs version %s, which does not support it: upgrade that server, or use 'praetor force-leave' if it is gone",
+				m.Name, a.Build)
 		case m.Tags[agenttags.TagNoHistory] != "":
 			return fmt.Sprintf("it is disabled in the configuration of %s", m.Name)
 		default:
@@ -83,7 +84,8 @@ func (s *Server) levelBlocker(level state.Level) string {
 		}
 	}
 	if c := s.raft.Config(); len(c.Voters)+len(c.Learners) < expect {
-		return fmt.Sprintf("the cluster has %d servers, but bootstrap_expect is %d", len(c.Voters)+len(c.Learners), expect)
+		return fmt.Sprintf("the cluster has %d servers, but bootstrap_expect is %d",
+			len(c.Voters)+len(c.Learners), expect)
 	}
 	return ""
 }
@@ -101,9 +103,11 @@ func (s *Server) checkLevel(cmds ...[]byte) error {
 	}
 	m, known := s.memberOf(id)
 	if !known {
-		return fmt.Errorf("this command requires all servers to support level %d, but server %s is in the Raft configuration and not in the gossip pool: start it, or remove it with 'praetor operator raft remove-peer -id=%s'", need, id, id)
+		return fmt.Errorf("this command requires all servers to support level %d, but server %s is in the Raft configuration and not in the gossip pool: start it, or remove it with 'praetor operator raft remove-peer -id=%s'",
+			need, id, id)
 	}
-	return fmt.Errorf("this command requires all servers to support level %d, but %s runs version %s, which supports only level %d: upgrade it and try again", need, m.Name, agenttags.ParseAgent(m).Build, level)
+	return fmt.Errorf("this command requires all servers to support level %d, but %s runs version %s, which supports only level %d: upgrade it and try again",
+		need, m.Name, agenttags.ParseAgent(m).Build, level)
 }
 
 // proposeCommands proposes either all of the commands or none. Every command that this

@@ -49,7 +49,8 @@ func TestNewCommandsAreRejectedUntilAllServersAreUpgraded(t *testing.T) {
 				g.wantRejected(via, setCommandAtLevel(2, "new"), "n3 runs version test", "upgrade it")
 			}
 			if via.Status().Level != 1 || leader.raft.LastIndex() != before {
-				t.Fatalf("%s reports level %d, and the log of %s went from %d to %d; want level 1 and no new entries", via.cfg.Name, via.Status().Level, leader.cfg.Name, before, leader.raft.LastIndex())
+				t.Fatalf("%s reports level %d, and the log of %s went from %d to %d; want level 1 and no new entries",
+					via.cfg.Name, via.Status().Level, leader.cfg.Name, before, leader.raft.LastIndex())
 			}
 		}
 	}
@@ -88,7 +89,8 @@ func TestServerUnknownToGossipCountsAsOld(t *testing.T) {
 	if _, _, err := l.raft.ChangeMembers(g.now, c); err != nil {
 		t.Fatal(err)
 	}
-	g.wantRejected(l, setCommandAtLevel(2, "new"), "server id-9 is in the Raft configuration and not in the gossip pool", "remove-peer -id=id-9")
+	g.wantRejected(l, setCommandAtLevel(2, "new"), "server id-9 is in the Raft configuration and not in the gossip pool",
+		"remove-peer -id=id-9")
 }
 
 func TestLeaderProposalsRespectClusterLevel(t *testing.T) {

@@ -168,7 +168,9 @@ func (s *Server) propose(now time.Duration, w *write) {
 		return
 	}
 	if errs := s.checkTxnDeletions(kind, payload); errs != nil {
-		s.finish(w, state.Result{Index: s.machine.View.ClientIndex(), Data: state.AppendOutcome(nil, state.Outcome{Errors: errs})}, nil)
+		s.finish(w, state.Result{
+			Index: s.machine.View.ClientIndex(), Data: state.AppendOutcome(nil, state.Outcome{Errors: errs}),
+		}, nil)
 		return
 	}
 	index, term, err := s.proposeRewritten(now, kind, w)

@@ -52,7 +52,9 @@ func (ci ClusterIdentity) Equal(other ClusterIdentity) bool {
 // AsMembers returns gossip entries that let an operator force servers of the agent's cluster to
 // leave. They have the agent's own gossip address, self, because a pool reconnects to its failed
 // members, and would merge with the servers' own pool if they returned.
-func (ci ClusterIdentity) AsMembers(servers []KnownServer, datacenter string, self netip.AddrPort) (members []swim.Member) {
+func (ci ClusterIdentity) AsMembers(
+	servers []KnownServer, datacenter string, self netip.AddrPort,
+) (members []swim.Member) {
 	tags := map[string]string{agenttags.TagRole: agenttags.RoleServer, agenttags.TagDatacenter: datacenter}
 	ci.SetTags(tags)
 	for _, s := range servers {
@@ -94,7 +96,9 @@ func (ci *ClusterIdentity) mayAdvance(epoch raft.Epoch, servers []gossipServer) 
 		is := func(match func(gossipServer) bool) bool {
 			return slices.ContainsFunc(servers, func(s gossipServer) bool { return s.ID == known.ID && match(s) })
 		}
-		inEpoch := func(s gossipServer) bool { return s.Identity == agenttags.Identity{Cluster: ci.Cluster, Epoch: epoch} }
+		inEpoch := func(s gossipServer) bool {
+			return s.Identity == agenttags.Identity{Cluster: ci.Cluster, Epoch: epoch}
+		}
 		if is(ci.isOwnLiveServer) {
 			live++
 		} else if is(inEpoch) {

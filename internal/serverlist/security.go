@@ -15,7 +15,9 @@ func (s gossipServer) deniesAlone() bool {
 // FollowMode returns the mode for an agent that has no log; see security.Follow. Only the
 // servers of the agent's own cluster and epoch count. If it has no cluster yet, those of the
 // largest one do.
-func FollowMode(previous security.Mode, members []swim.Member, datacenter string, own agenttags.Identity) security.Mode {
+func FollowMode(
+	previous security.Mode, members []swim.Member, datacenter string, own agenttags.Identity,
+) security.Mode {
 	servers := serversIn(members, datacenter)
 	identity := ClusterIdentity{Identity: own}
 	if own.Cluster == 0 {

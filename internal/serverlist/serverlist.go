@@ -56,7 +56,8 @@ func (l *List) Update(members []swim.Member, datacenter, clientID string) {
 	l.addrs, l.servers = slices.Concat(rotate(own, clientID), rotate(fallback, clientID)), nil
 	// Avoid every server after the first nonempty group, which is own or else fallback.
 	for i, addr := range slices.Concat(l.addrs, rotate(failed, clientID)) {
-		if !slices.Contains(l.addrs[:min(i, len(l.addrs))], addr) { // a live server may be reusing a failed one's address
+		if !slices.Contains(l.addrs[:min(i, len(l.addrs))], addr) {
+			// a live server may be reusing a failed one's address
 			l.servers = append(l.servers, forward.Server{Addr: addr, Avoid: i >= cmp.Or(len(own), len(fallback))})
 		}
 	}

@@ -17,7 +17,8 @@ func serverMember(name, ip string, st swim.State) swim.Member {
 
 func TestClientListsFailedServersLast(t *testing.T) {
 	members := []swim.Member{
-		serverMember("n1", "10.0.0.1", swim.Alive), serverMember("n2", "10.0.0.2", swim.Suspect), serverMember("n3", "10.0.0.3", swim.Alive),
+		serverMember("n1", "10.0.0.1", swim.Alive), serverMember("n2", "10.0.0.2", swim.Suspect),
+		serverMember("n3", "10.0.0.3", swim.Alive),
 		serverMember("n4", "10.0.0.4", swim.Dead), {Name: "a1", Tags: agenttags.ClientTags("dc1", "x")},
 	}
 	var l List

@@ -58,9 +58,11 @@ const maxAutopilotDuration = 30 * 24 * time.Hour
 func (c AutopilotConfig) Validate() error {
 	switch {
 	case c.LastContactThreshold <= 0 || c.LastContactThreshold > maxAutopilotDuration:
-		return fmt.Errorf("autopilot: LastContactThreshold %v: must be greater than 0 and at most %v", c.LastContactThreshold, maxAutopilotDuration)
+		return fmt.Errorf("autopilot: LastContactThreshold %v: must be greater than 0 and at most %v",
+			c.LastContactThreshold, maxAutopilotDuration)
 	case c.ServerStabilizationTime < 0 || c.ServerStabilizationTime > maxAutopilotDuration:
-		return fmt.Errorf("autopilot: ServerStabilizationTime %v: must be between 0 and %v", c.ServerStabilizationTime, maxAutopilotDuration)
+		return fmt.Errorf("autopilot: ServerStabilizationTime %v: must be between 0 and %v",
+			c.ServerStabilizationTime, maxAutopilotDuration)
 	case c.MaxTrailingLogs == 0:
 		return errors.New("autopilot: MaxTrailingLogs 0: must be at least 1, or no follower would count as healthy")
 	}

@@ -115,7 +115,8 @@ func (b *Backup) apply(index uint64, c restoreCommand) (*Backup, error) {
 	}
 	// c.number is the offset of a chunk, or the total size if c completes the backup.
 	if c.number != b.Size || b.Checksum != nil {
-		return b, fmt.Errorf("restore: received data for offset %d, but have %d bytes; start the restore again", c.number, b.Size)
+		return b, fmt.Errorf("restore: received data for offset %d, but have %d bytes; start the restore again",
+			c.number, b.Size)
 	}
 	next := *b
 	if c.op == backupAddChunk {
@@ -205,11 +206,13 @@ func (b *batch) applyBackup(index uint64, payload []byte) (notes []byte, err err
 	case b.loadedBackup.Err != nil:
 		return nil, b.loadedBackup.Err
 	case index > backup.restoreIndex:
-		return nil, fmt.Errorf("restore: more than %d writes were applied while the backup was loading; start the restore again", restoreHeadroom)
+		return nil, fmt.Errorf("restore: more than %d writes were applied while the backup was loading; start the restore again",
+			restoreHeadroom)
 	case c.op == backupRestore:
 		return nil, b.restoreBackup(index, backup.restoreIndex, b.loadedBackup.View)
 	}
-	return b.mergeBackup(index, backup.restoreIndex, b.loadedBackup.View, RestoreTarget{Datacenter: string(c.data), Secondary: c.number == 1})
+	return b.mergeBackup(index, backup.restoreIndex, b.loadedBackup.View,
+		RestoreTarget{Datacenter: string(c.data), Secondary: c.number == 1})
 }
 
 // replaceKeys installs restored keys.
@@ -231,7 +234,8 @@ func (b *batch) finishRestore(index, restoreIndex uint64, saved *View) {
 // so its effect must not change.
 func (b *batch) restoreBackup(index, restoreIndex uint64, saved *View) error {
 	b.commit() // so that a rollback does not undo the earlier commands of this batch
-	if err := errors.Join(b.restoreQueries(restoreIndex, saved.Catalog), b.restoreNodes(restoreIndex, saved.Catalog)); err != nil {
+	if err := errors.Join(b.restoreQueries(restoreIndex, saved.Catalog),
+		b.restoreNodes(restoreIndex, saved.Catalog)); err != nil {
 		b.rollback()
 		return fmt.Errorf("restore: %w", err)
 	}

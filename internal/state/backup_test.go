@@ -94,7 +94,8 @@ func TestRestoreNeverDecreasesIndexes(t *testing.T) {
 	if err != nil || loaded.ClientIndex() != next.ClientIndex() {
 		t.Errorf("ClientIndex() of a reloaded backup = %d, %v; want %d", loaded.ClientIndex(), err, next.ClientIndex())
 	}
-	if v := mustApply(t, next, backupCommands(8, saveState(t, next), 1000)...); v.ClientIndex() <= next.ClientIndex() || v.ClientIndex() != v.Index+v.IndexOffset {
+	if v := mustApply(t, next, backupCommands(8, saveState(t, next), 1000)...); v.ClientIndex() <= next.ClientIndex() ||
+		v.ClientIndex() != v.Index+v.IndexOffset {
 		t.Errorf("after a second restore: ClientIndex() = %d, IndexOffset = %d; want a higher index", v.ClientIndex(), v.IndexOffset)
 	}
 }
@@ -127,7 +128,8 @@ func TestRestorePreservesAgentNodes(t *testing.T) {
 	external := func(name, address string) []byte {
 		return RegisterCommand(catalog.Registration{Node: catalog.Node{Node: name, Address: address}})
 	}
-	backup := mustApply(t, NewMachine().View, agent("left", "10.0.0.1", 1), agent("n1", "10.0.0.2", 1), external("db", "10.0.0.3"), external("N2", "10.0.0.4"))
+	backup := mustApply(t, NewMachine().View, agent("left", "10.0.0.1", 1), agent("n1", "10.0.0.2", 1),
+		external("db", "10.0.0.3"), external("N2", "10.0.0.4"))
 	current := mustApply(t, NewMachine().View, agent("n1", "10.0.0.5", 2), agent("n2", "10.0.0.6", 2), external("new", "10.0.0.7"))
 	v := mustApply(t, current, backupCommands(7, saveState(t, backup), 100)...)
 	want := slices.Sorted(slices.Values([]string{"db 10.0.0.3", "n1 10.0.0.5", "n2 10.0.0.6"}))
@@ -161,10 +163,12 @@ func TestInvalidBackupChangesNothing(t *testing.T) {
 		"superseded":           {concat(good[:last], BackupChunkCommand(8, 0, []byte("x")), good[last]), "superseded by another"},
 		"aborted":              {concat(good[:last], AbortBackupCommand(7), good[last]), "was aborted"},
 		"chunk after the end":  {concat(good[:last], BackupChunkCommand(7, uint64(len(state)), []byte("x"))), "start the restore again"},
-		"wrong checksum":       {concat(good[:last-1], CompleteBackupCommand(7, uint64(len(state)), sha256.Sum256(nil)), good[last]), "checksum mismatch"},
-		"not a saved state":    {backupCommands(7, []byte("this is no state"), 20), "restore: "},
-		"truncated state":      {backupCommands(7, state[:len(state)-5], 20), "load"},
-		"no pending backup":    {concat(nil, RestoreBackupCommand(7)), "aborted or superseded"},
+		"wrong checksum": {
+			concat(good[:last-1], CompleteBackupCommand(7, uint64(len(state)), sha256.Sum256(nil)), good[last]), "checksum mismatch",
+		},
+		"not a saved state": {backupCommands(7, []byte("this is no state"), 20), "restore: "},
+		"truncated state":   {backupCommands(7, state[:len(state)-5], 20), "load"},
+		"no pending backup": {concat(nil, RestoreBackupCommand(7)), "aborted or superseded"},
 	} {
 		before := mustApply(t, NewMachine().View, KVCommand(kv.Command{Op: kv.OpSet, Key: "a", Value: []byte("now")}))
 		v, firstErr := before, ""

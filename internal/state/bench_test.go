@@ -63,7 +63,9 @@ func BenchmarkTransaction(b *testing.B) {
 	for i := range MaxOperations {
 		op := keyOp(VerbSet, fmt.Sprintf("app/%03d/%06d", i*7, i*7), "value", 0)
 		ops = append(ops, op)
-		singles = append(singles, Entry{Index: v.Index + 1 + uint64(i), Term: 1, Command: KVCommand(kv.Command{Op: kv.OpSet, Key: op.Entry.Key, Value: op.Entry.Value})})
+		singles = append(singles, Entry{
+			Index: v.Index + 1 + uint64(i), Term: 1, Command: KVCommand(kv.Command{Op: kv.OpSet, Key: op.Entry.Key, Value: op.Entry.Value}),
+		})
 	}
 	committed := []Entry{{Index: v.Index + 1, Term: 1, Command: TxnCommand(ops)}}
 	rolledBack := []Entry{{Index: v.Index + 1, Term: 1, Command: TxnCommand(append(ops[1:], keyOp(VerbGet, "nothing", "", 0)))}}

@@ -40,13 +40,17 @@ func BenchmarkLargeEntries(b *testing.B) {
 		}, KVCommand(kv.Command{Op: kv.OpSessionDestroy, Session: "s"})},
 		{"delete 100000 locked keys", func() *View { return manyLocks(kv.BehaviorRelease, count) }, deleteTreeCommand("app/")},
 		{"fail a node with 65536 sessions", func() *View { return manySessions(kv.MaxNodeSessions) }, CatalogCommand(catalog.Command{
-			Op: catalog.OpRegister, Registration: catalog.Registration{Node: benchNode, Checks: []catalog.Check{{CheckID: catalog.SerfHealth, Status: catalog.Critical}}},
+			Op: catalog.OpRegister, Registration: catalog.Registration{
+				Node: benchNode, Checks: []catalog.Check{{CheckID: catalog.SerfHealth, Status: catalog.Critical}},
+			},
 		})},
 		{"deregister a node with 2000 services", func() *View { return manyServices(2_000) }, CatalogCommand(catalog.Command{
 			Op: catalog.OpDeregister, Deregistration: catalog.Deregistration{Node: benchNode.Node},
 		})},
 		{"rename a node with 2000 services", func() *View { return manyServices(2_000) }, CatalogCommand(catalog.Command{
-			Op: catalog.OpRegister, Registration: catalog.Registration{Node: catalog.Node{Node: "other", ID: benchNode.ID, Address: benchNode.Address}},
+			Op: catalog.OpRegister, Registration: catalog.Registration{
+				Node: catalog.Node{Node: "other", ID: benchNode.ID, Address: benchNode.Address},
+			},
 		})},
 	} {
 		b.Run(test.name, func(b *testing.B) {

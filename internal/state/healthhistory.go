@@ -34,7 +34,10 @@ const (
 )
 
 // eventTypes maps the Kind of a record to its type. The positions are on disk.
-var eventTypes = []string{EventCheck, EventCheckRemoved, EventServiceRegistered, EventServiceDeregistered, EventNodeRegistered, EventNodeDeregistered}
+var eventTypes = []string{
+	EventCheck, EventCheckRemoved, EventServiceRegistered, EventServiceDeregistered,
+	EventNodeRegistered, EventNodeDeregistered,
+}
 
 // A HealthEvent is a change to a node, a service instance or a check.
 type HealthEvent struct {
@@ -100,18 +103,22 @@ func (s *stores) recordEvent(e HealthEvent) {
 	}
 	t := s.historyTxn()
 	name, groupLen := e.stream()
-	t.health.Append(name, groupLen, &history.Record{Stamp: s.stamp, Kind: byte(slices.Index(eventTypes, e.Type)), Data: slices.Clone(data)})
+	t.health.Append(name, groupLen, &history.Record{
+		Stamp: s.stamp, Kind: byte(slices.Index(eventTypes, e.Type)), Data: slices.Clone(data),
+	})
 }
 
 // RowChanged implements catalog.Observer. A row that changes its identity, such as an
 // instance that moves to another service, is recorded as removed and added.
 func (s *stores) RowChanged(node string, before, after catalog.Row) {
 	switch {
-	case before.Node != nil && after.Node != nil && (before.Node.ID == "" || strings.EqualFold(before.Node.ID, after.Node.ID)):
+	case before.Node != nil && after.Node != nil &&
+		(before.Node.ID == "" || strings.EqualFold(before.Node.ID, after.Node.ID)):
 		return
 	case before.Service != nil && after.Service != nil && before.Service.Service == after.Service.Service:
 		return
-	case before.Check != nil && after.Check != nil && before.Check.ServiceID == after.Check.ServiceID && before.Check.ServiceName == after.Check.ServiceName:
+	case before.Check != nil && after.Check != nil && before.Check.ServiceID == after.Check.ServiceID &&
+		before.Check.ServiceName == after.Check.ServiceName:
 		if e := checkEvent(after.Check); before.Check.Status != e.To {
 			e.From = before.Check.Status
 			s.recordEvent(e)
@@ -122,7 +129,10 @@ func (s *stores) RowChanged(node string, before, after catalog.Row) {
 	case before.Node != nil:
 		s.recordEvent(HealthEvent{Type: EventNodeDeregistered, Node: node})
 	case before.Service != nil:
-		s.recordEvent(HealthEvent{Type: EventServiceDeregistered, Node: node, ServiceID: before.Service.ID, ServiceName: before.Service.Service})
+		s.recordEvent(HealthEvent{
+			Type: EventServiceDeregistered, Node: node, ServiceID: before.Service.ID,
+			ServiceName: before.Service.Service,
+		})
 	case before.Check != nil:
 		e := checkEvent(before.Check)
 		e.Type, e.From, e.To, e.Output = EventCheckRemoved, e.To, "", ""
@@ -132,7 +142,9 @@ func (s *stores) RowChanged(node string, before, after catalog.Row) {
 	case after.Node != nil:
 		s.recordEvent(HealthEvent{Type: EventNodeRegistered, Node: node})
 	case after.Service != nil:
-		s.recordEvent(HealthEvent{Type: EventServiceRegistered, Node: node, ServiceID: after.Service.ID, ServiceName: after.Service.Service})
+		s.recordEvent(HealthEvent{
+			Type: EventServiceRegistered, Node: node, ServiceID: after.Service.ID, ServiceName: after.Service.Service,
+		})
 	case after.Check != nil:
 		s.recordEvent(checkEvent(after.Check))
 	}
@@ -201,7 +213,9 @@ func (v *View) ServiceHistory(service string, q HistoryQuery, w *radix.Waiter) (
 	for _, node := range slices.Sorted(maps.Keys(stays)) {
 		for name, s := range h.health.Streams(nodeStreams+radix.KeyPrefix(node), w) {
 			sel.addStream(name, s, func(r *history.Record) bool {
-				return slices.ContainsFunc(stays[node], func(stay indexRange) bool { return stay.from <= r.Index && r.Index <= stay.to })
+				return slices.ContainsFunc(stays[node], func(stay indexRange) bool {
+					return stay.from <= r.Index && r.Index <= stay.to
+				})
 			})
 		}
 	}

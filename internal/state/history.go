@@ -239,7 +239,9 @@ func loadHistory(src io.Reader) (*History, error) {
 		return nil, fmt.Errorf("history: load: %w", err)
 	}
 	r := wire.NewReader(b)
-	h := &History{started: history.ReadStamp(r), clock: history.Time(r.Varint()), trackedAt: r.Uvarint(), restoredAt: r.Uvarint()}
+	h := &History{
+		started: history.ReadStamp(r), clock: history.Time(r.Varint()), trackedAt: r.Uvarint(), restoredAt: r.Uvarint(),
+	}
 	tracked := radix.New[history.Stamp]().Txn()
 	for range r.Count(4) { // an empty prefix and its stamp take 4 bytes
 		tracked.Insert(r.String(kv.MaxKey), history.ReadStamp(r))

@@ -32,18 +32,28 @@ func randomHistoryCommand(r *rand.Rand, v *View) []byte {
 	case 5, 6:
 		return KVCommand(kv.Command{Op: kv.OpDelete, Key: key})
 	case 7: // fails if the last key does not exist
-		return TxnCommand([]Operation{keyOp(VerbSet, key, value, 0), rowOp(VerbSet, nodeReg(node), 0), keyOp(VerbGet, pick(historyKeys...), "", 0)})
+		return TxnCommand([]Operation{
+			keyOp(VerbSet, key, value, 0), rowOp(VerbSet, nodeReg(node), 0), keyOp(VerbGet, pick(historyKeys...), "", 0),
+		})
 	case 8:
-		return KVCommand(kv.Command{Op: kv.OpSessionCreate, Create: &kv.Session{ID: node, Node: node, Behavior: []kv.Behavior{kv.BehaviorDelete, kv.BehaviorRelease}[r.IntN(2)]}})
+		return KVCommand(kv.Command{
+			Op: kv.OpSessionCreate, Create: &kv.Session{
+				ID: node, Node: node, Behavior: []kv.Behavior{kv.BehaviorDelete, kv.BehaviorRelease}[r.IntN(2)],
+			},
+		})
 	case 9, 10:
 		return KVCommand(kv.Command{Op: kv.OpAcquire, Key: key, Value: []byte(value), Session: node})
 	case 11:
 		return DeregisterCommand(catalog.Deregistration{Node: node, ServiceID: pick("", "web"), CheckID: pick("", "", "ping")})
 	case 12, 13, 14, 15:
 		return RegisterCommand(catalog.Registration{
-			Node:    catalog.Node{Node: node, Address: "10.0.0.1", ID: pick("", "", "11111111-1111-1111-1111-111111111111")}, // an ID renames the node
+			// an ID renames the node
+			Node:    catalog.Node{Node: node, Address: "10.0.0.1", ID: pick("", "", "11111111-1111-1111-1111-111111111111")},
 			Service: &catalog.Service{ID: "web", Service: pick("web", "web", "api")},
-			Checks:  []catalog.Check{{CheckID: "ping", Name: "ping", ServiceID: pick("", "web", "web"), Status: pick(catalog.Passing, catalog.Critical), Output: value}},
+			Checks: []catalog.Check{
+				{CheckID: "ping", Name: "ping", ServiceID: pick("", "web", "web"),
+					Status: pick(catalog.Passing, catalog.Critical), Output: value},
+			},
 		})
 	case 16:
 		return SweepCommand(v.History.Limits())
@@ -75,7 +85,8 @@ func checkReverts(t *testing.T, r *rand.Rand, views []*View, unlimited bool) (n 
 		if err != nil {
 			since, tracked := v.History.trackedSince(key)
 			h, _ := v.KeyHistory(key, revert.Recurse, HistoryQuery{}, nil)
-			if !errors.Is(err, ErrNotCovered) || tracked && since.Index <= revert.To && len(h.Truncated) == 0 || unlimited && strings.Contains(err.Error(), "(bytes)") {
+			if !errors.Is(err, ErrNotCovered) || tracked && since.Index <= revert.To && len(h.Truncated) == 0 ||
+				unlimited && strings.Contains(err.Error(), "(bytes)") {
 				t.Fatalf("index %d: %v, but the history is complete", v.Index, err)
 			}
 			continue

@@ -102,7 +102,9 @@ func TestServiceHistoryIncludesNodeEventsWhileItRanThere(t *testing.T) {
 	for _, e := range h.Events {
 		got = append(got, e.Type+e.To+" by "+e.AccessorID)
 	}
-	if want := []string{"service-deregistered by alice", "checkcritical by alice", "service-registered by alice"}; !slices.Equal(got, want) {
+	if want := []string{
+		"service-deregistered by alice", "checkcritical by alice", "service-registered by alice",
+	}; !slices.Equal(got, want) {
 		t.Errorf("events = %q, want %q", got, want)
 	}
 	h, _ = v.NodeHistory("n1", HistoryQuery{AllowHealth: func(_, service string) bool { return service == "" }}, nil)
@@ -144,7 +146,8 @@ func TestLargeDeletionIsUndoneOrReported(t *testing.T) {
 }
 
 func TestRestoreReplacesKeyHistory(t *testing.T) {
-	backup := applyAt(t, NewMachine().View, 10, TrackCommand("a/"), putCommand("a/k", "1"), putCommand("a/k", "2"), RegisterCommand(nodeReg("old")))
+	backup := applyAt(t, NewMachine().View, 10, TrackCommand("a/"), putCommand("a/k", "1"),
+		putCommand("a/k", "2"), RegisterCommand(nodeReg("old")))
 	if _, version, _ := readViewHeader(bytes.NewReader(saveState(t, backup))); version != viewVersion {
 		t.Errorf("the backup has version %d, which earlier releases cannot read", version)
 	}

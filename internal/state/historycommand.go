@@ -127,7 +127,8 @@ func (s *stores) track(prefix string) error {
 		return nil
 	}
 	if tracked.Len() >= MaxTrackedPrefixes {
-		return fmt.Errorf("track prefix %q: %d prefixes are already tracked, which is the limit; track a common prefix instead", prefix, MaxTrackedPrefixes)
+		return fmt.Errorf("track prefix %q: %d prefixes are already tracked, which is the limit; track a common prefix instead",
+			prefix, MaxTrackedPrefixes)
 	}
 	s.historyTxn()
 	tracked.Insert(prefix, s.stamp)

@@ -86,7 +86,10 @@ func (s *stores) KeyChanged(before, after kv.Entry) {
 		t.keys.Append(name, len(group), change)
 		return
 	}
-	baseline := &history.Record{Stamp: history.Stamp{Index: before.ModifyIndex, Time: s.stamp.Time}, Kind: versionBaseline, Flags: before.Flags, Data: before.Value}
+	baseline := &history.Record{
+		Stamp: history.Stamp{Index: before.ModifyIndex, Time: s.stamp.Time},
+		Kind:  versionBaseline, Flags: before.Flags, Data: before.Value,
+	}
 	t.keys.Append(name, len(group), baseline, change)
 }
 
@@ -180,7 +183,10 @@ func (v *View) KeyHistory(key string, recurse bool, q HistoryQuery, w *radix.Wai
 		if q.Limit > 0 && len(out.Versions) == q.Limit {
 			break
 		}
-		version := KeyVersion{Key: streamKey(r.name), Index: r.Index, AccessorID: r.Accessor, Deleted: r.Kind == versionDeleted, Flags: r.Flags, Value: r.Data}
+		version := KeyVersion{
+			Key: streamKey(r.name), Index: r.Index, AccessorID: r.Accessor, Deleted: r.Kind == versionDeleted,
+			Flags: r.Flags, Value: r.Data,
+		}
 		if r.Kind != versionBaseline {
 			version.Time = r.Time.UTC()
 		}

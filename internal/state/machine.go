@@ -32,7 +32,9 @@ type Machine struct {
 
 // NewMachine returns a machine with an empty state.
 func NewMachine() Machine {
-	return Machine{View: &View{KV: kv.New(), Catalog: catalog.New(), ACL: acl.New(), History: newHistory()}, Level: NewestLevel}
+	return Machine{
+		View: &View{KV: kv.New(), Catalog: catalog.New(), ACL: acl.New(), History: newHistory()}, Level: NewestLevel,
+	}
 }
 
 // Entry is an entry of the log.
@@ -133,15 +135,19 @@ func (m *Machine) Apply(entries []Entry) (results []Result, notify func(), err e
 	b := &m.batch
 	clear(b.committed) // a transaction left in the reused array would keep its old state in memory
 	*b = batch{
-		stores:   stores{kvState: m.View.KV, catalogState: m.View.Catalog, historyState: m.View.History, committed: b.committed[:0]},
+		stores: stores{
+			kvState: m.View.KV, catalogState: m.View.Catalog, historyState: m.View.History, committed: b.committed[:0],
+		},
 		maxLevel: m.Level, level: m.View.Level, acl: m.View.ACL, security: m.View.Security,
-		autopilot: m.View.Autopilot, upload: m.View.Upload, backup: m.View.Backup, loadedBackup: m.LoadedBackup, indexOffset: m.View.IndexOffset,
+		autopilot: m.View.Autopilot, upload: m.View.Upload, backup: m.View.Backup,
+		loadedBackup: m.LoadedBackup, indexOffset: m.View.IndexOffset,
 		results: b.results[:0],
 	}
 	index, term := m.View.Index, m.View.Term
 	for _, e := range entries {
 		if e.Index != index+1 {
-			panic(fmt.Sprintf("server: apply entry %d after %d: entries must come in log order, each once", e.Index, index))
+			panic(fmt.Sprintf("server: apply entry %d after %d: entries must come in log order, each once",
+				e.Index, index))
 		}
 		if b.needsLoadedBackup(e) {
 			break
@@ -164,7 +170,8 @@ func (m *Machine) Apply(entries []Entry) (results []Result, notify func(), err e
 	}
 	b.commit()
 	m.View = &View{
-		Index: index, IndexOffset: b.indexOffset, Term: term, Level: b.level, KV: b.kvState, Catalog: b.catalogState, Autopilot: b.autopilot,
+		Index: index, IndexOffset: b.indexOffset, Term: term, Level: b.level,
+		KV: b.kvState, Catalog: b.catalogState, Autopilot: b.autopilot,
 		ACL: b.acl, History: b.historyState, Security: b.security, Upload: b.upload, Backup: b.backup,
 	}
 	// Drop the loaded state once its backup has been restored, aborted or replaced.

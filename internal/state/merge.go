@@ -71,7 +71,9 @@ func (b *batch) mergeBackup(index, restoreIndex uint64, saved *View, target Rest
 		m.report.Add("", "autopilot configuration kept: the backup has none")
 	}
 	sourceDC := datacenterOf(saved.Catalog)
-	aclTarget := acl.RestoreTarget{Secondary: target.Secondary, Renamed: sourceDC != "" && !strings.EqualFold(sourceDC, target.Datacenter)}
+	aclTarget := acl.RestoreTarget{
+		Secondary: target.Secondary, Renamed: sourceDC != "" && !strings.EqualFold(sourceDC, target.Datacenter),
+	}
 	b.replaceACL(b.acl.Merge(restoreIndex, saved.ACL, aclTarget, m.report.Add))
 	b.finishRestore(index, restoreIndex, saved)
 	return json.Marshal(m.report.Notes())
@@ -139,7 +141,8 @@ func (m *backupMerger) mergeQueries() error {
 	name := func(q *catalog.Query) string { return cmp.Or(q.Name, q.ID) }
 	currentQueries, _ := current.Queries(nil)
 	for _, q := range currentQueries {
-		if savedQuery, _ := backup.Query(q.ID, nil); q.Session != "" && (savedQuery == nil || !sameQuery(*savedQuery, *q)) {
+		if savedQuery, _ := backup.Query(q.ID, nil); q.Session != "" &&
+			(savedQuery == nil || !sameQuery(*savedQuery, *q)) {
 			m.report.Add(name(q), "prepared query kept: a live session owns it")
 		}
 	}
@@ -217,7 +220,8 @@ func (m *backupMerger) wouldEndSession(n *catalog.Node) bool {
 	}
 	sessions, _ := m.kvState.NodeSessions(n.Node, nil)
 	return slices.ContainsFunc(sessions, func(sess *kv.Session) bool {
-		return savedNode == nil || savedNode.ID != n.ID || !isExternal(backup, savedNode) || slices.ContainsFunc(sess.Checks(), wouldInvalidate)
+		return savedNode == nil || savedNode.ID != n.ID || !isExternal(backup, savedNode) ||
+			slices.ContainsFunc(sess.Checks(), wouldInvalidate)
 	})
 }
 
@@ -250,5 +254,6 @@ func sameServices(a, b *catalog.State, node string) bool {
 // sameQuery reports whether two queries are equal apart from their indexes.
 func sameQuery(a, b catalog.Query) bool {
 	b.CreateIndex, b.ModifyIndex = a.CreateIndex, a.ModifyIndex
-	return bytes.Equal(CatalogCommand(catalog.Command{Op: catalog.OpCreateQuery, Query: &a}), CatalogCommand(catalog.Command{Op: catalog.OpCreateQuery, Query: &b}))
+	return bytes.Equal(CatalogCommand(catalog.Command{Op: catalog.OpCreateQuery, Query: &a}),
+		CatalogCommand(catalog.Command{Op: catalog.OpCreateQuery, Query: &b}))
 }

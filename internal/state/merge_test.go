@@ -37,7 +37,11 @@ func TestMergeKeepsAndReportsDataUsedBySessions(t *testing.T) {
 		})
 	}
 	session := func(id, node string) []byte {
-		return KVCommand(kv.Command{Op: kv.OpSessionCreate, Create: &kv.Session{ID: id, Name: id, Node: node, NodeChecks: []string{"up"}, Behavior: kv.BehaviorRelease}})
+		return KVCommand(kv.Command{
+			Op: kv.OpSessionCreate, Create: &kv.Session{
+				ID: id, Name: id, Node: node, NodeChecks: []string{"up"}, Behavior: kv.BehaviorRelease,
+			},
+		})
 	}
 	lock := func(key, id string) []byte {
 		return KVCommand(kv.Command{Op: kv.OpAcquire, Key: key, Value: []byte(id), Session: id})
@@ -46,7 +50,9 @@ func TestMergeKeepsAndReportsDataUsedBySessions(t *testing.T) {
 		return KVCommand(kv.Command{Op: kv.OpSet, Key: key, Value: []byte(value)})
 	}
 	query := func(id, name, session string) []byte {
-		q := &catalog.Query{ID: "00000000-0000-0000-0000-00000000000" + id, Name: name, Session: session, Service: catalog.ServiceQuery{Service: "db"}}
+		q := &catalog.Query{
+			ID: "00000000-0000-0000-0000-00000000000" + id, Name: name, Session: session, Service: catalog.ServiceQuery{Service: "db"},
+		}
 		return CatalogCommand(catalog.Command{Op: catalog.OpCreateQuery, Query: q})
 	}
 	backup := mustApply(t, NewMachine().View,

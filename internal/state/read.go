@@ -31,7 +31,8 @@ func AdmitRead(ctx context.Context, r Replica, mode ReadMode, maxStale time.Dura
 }
 
 // errNotCaughtUp is returned by ConfirmAbsence.
-var errNotCaughtUp = fmt.Errorf("%w: this server has not caught up since its start, and its disk has no such data", ErrNoLeader)
+var errNotCaughtUp = fmt.Errorf("%w: this server has not caught up since its start, and its disk has no such data",
+	ErrNoLeader)
 
 // ConfirmAbsence returns an error if a read that found nothing must not report the data
 // as absent. After a restart, a replica may serve reads from its disk before it has

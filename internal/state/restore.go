@@ -131,7 +131,8 @@ func (u *Upload) apply(c restoreCommand) (*Upload, error) {
 	case c.op == restoreAbort:
 		return nil, nil
 	case c.number != u.received || len(c.data) == 0 || uint64(len(c.data)) > u.size-u.received:
-		return u, fmt.Errorf("restore: received a chunk of %d bytes at offset %d, but have %d of %d bytes; start the restore again", len(c.data), c.number, u.received, u.size)
+		return u, fmt.Errorf("restore: received a chunk of %d bytes at offset %d, but have %d of %d bytes; start the restore again",
+			len(c.data), c.number, u.received, u.size)
 	}
 	next := &Upload{ID: u.ID, size: u.size, received: u.received + uint64(len(c.data))}
 	next.chunks = append(slices.Clip(u.chunks), c.data)
@@ -182,7 +183,8 @@ func (b *batch) restore(index uint64, c restoreCommand) (err error) {
 	// can be rolled back on its own.
 	b.commit()
 	allNodes, allQueries := func(*catalog.Node) bool { return true }, func(*catalog.Query) bool { return true }
-	for _, c := range append(catalogChanges(b.catalogState, saved.Catalog, allNodes, allNodes), queryChanges(b.catalogState, saved.Catalog, allQueries, allQueries)...) {
+	for _, c := range append(catalogChanges(b.catalogState, saved.Catalog, allNodes, allNodes),
+		queryChanges(b.catalogState, saved.Catalog, allQueries, allQueries)...) {
 		if err := b.catalogTxn().Apply(index, c); err != nil {
 			b.rollback()
 			return fmt.Errorf("restore: %w", err)
@@ -200,7 +202,9 @@ func (b *batch) restore(index uint64, c restoreCommand) (err error) {
 // backup. It removes or changes only nodes that satisfy shouldRemove, and adds only
 // nodes that satisfy shouldRestore. Removals come first, so that an old name or ID
 // never conflicts with a new one.
-func catalogChanges(current, backup *catalog.State, shouldRemove, shouldRestore func(*catalog.Node) bool) (cmds []catalog.Command) {
+func catalogChanges(
+	current, backup *catalog.State, shouldRemove, shouldRestore func(*catalog.Node) bool,
+) (cmds []catalog.Command) {
 	remove := func(d catalog.Deregistration) {
 		cmds = append(cmds, catalog.Command{Op: catalog.OpDeregister, Deregistration: d})
 	}
@@ -241,11 +245,14 @@ func catalogChanges(current, backup *catalog.State, shouldRemove, shouldRestore 
 // those of backup; shouldRemove and shouldRestore are as in catalogChanges. Queries
 // that change their name or template type are removed first, so that an old name never
 // conflicts with a new one.
-func queryChanges(current, backup *catalog.State, shouldRemove, shouldRestore func(*catalog.Query) bool) (cmds []catalog.Command) {
+func queryChanges(
+	current, backup *catalog.State, shouldRemove, shouldRestore func(*catalog.Query) bool,
+) (cmds []catalog.Command) {
 	kept := map[string]bool{} // by ID; never iterated
 	currentQueries, _ := current.Queries(nil)
 	for _, q := range currentQueries {
-		if savedQuery, _ := backup.Query(q.ID, nil); savedQuery != nil && shouldRestore(savedQuery) && savedQuery.ID == q.ID && savedQuery.Name == q.Name && savedQuery.Template.Type == q.Template.Type {
+		if savedQuery, _ := backup.Query(q.ID, nil); savedQuery != nil && shouldRestore(savedQuery) &&
+			savedQuery.ID == q.ID && savedQuery.Name == q.Name && savedQuery.Template.Type == q.Template.Type {
 			kept[q.ID] = true
 		} else if shouldRemove(q) {
 			cmds = append(cmds, catalog.Command{Op: catalog.OpDeleteQuery, QueryID: q.ID})

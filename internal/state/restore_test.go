@@ -49,7 +49,8 @@ func describeView(v *View) (lines []string) {
 	}
 	sessions, _ := v.KV.Sessions(nil)
 	for _, sess := range sessions {
-		lines = append(lines, fmt.Sprintf("session %s on %s, checks %v, TTL %v, delay %v", sess.ID, sess.Node, sess.Checks(), sess.TTL, sess.LockDelay))
+		lines = append(lines, fmt.Sprintf("session %s on %s, checks %v, TTL %v, delay %v",
+			sess.ID, sess.Node, sess.Checks(), sess.TTL, sess.LockDelay))
 	}
 	for _, k := range v.KV.Timers() {
 		lines = append(lines, fmt.Sprintf("timer %s%s %v", k.Session, k.Key, k.After))
@@ -68,7 +69,8 @@ func describeView(v *View) (lines []string) {
 	}
 	queries, _ := v.Catalog.Queries(nil)
 	for _, q := range queries {
-		lines = append(lines, fmt.Sprintf("query %s %q for %s, template %q, session %q", q.ID, q.Name, q.Service.Service, q.Template.Type, q.Session))
+		lines = append(lines, fmt.Sprintf("query %s %q for %s, template %q, session %q",
+			q.ID, q.Name, q.Service.Service, q.Template.Type, q.Session))
 	}
 	return append(lines, fmt.Sprintf("autopilot %+v", v.AutopilotConfig()))
 }
@@ -107,7 +109,9 @@ func randomView(t *testing.T, r *rand.Rand) *View {
 		case 8, 9:
 			cmd = CatalogCommand(randomQueryCommand(r))
 		case 0, 1:
-			cmd = KVCommand(kv.Command{Op: kv.OpSet, Key: fmt.Sprint("k", r.IntN(9)), Value: []byte{byte('a' + r.IntN(3))}, Flags: r.Uint64N(2)})
+			cmd = KVCommand(kv.Command{
+				Op: kv.OpSet, Key: fmt.Sprint("k", r.IntN(9)), Value: []byte{byte('a' + r.IntN(3))}, Flags: r.Uint64N(2),
+			})
 		case 2:
 			cmd = KVCommand(deleteKeyCommand(fmt.Sprint("k", r.IntN(9))))
 		case 3:

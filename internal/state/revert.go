@@ -102,7 +102,9 @@ func describeLoss(subject string, m history.Mark) string {
 // versionAt returns the version of a key as of index, or nil if the key did not exist. If
 // the stream cannot tell, unknown is the reason. incomplete is the result of
 // whyIncomplete.
-func (h *History) versionAt(key string, s *history.Stream, index uint64, incomplete string) (version *history.Record, unknown string) {
+func (h *History) versionAt(
+	key string, s *history.Stream, index uint64, incomplete string,
+) (version *history.Record, unknown string) {
 	for _, r := range slices.Backward(s.Records) {
 		if r.Index > index {
 			continue

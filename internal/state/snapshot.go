@@ -92,7 +92,10 @@ func SaveState(w io.Writer, v *View) error {
 	if exported.History = nil; v.History.Recording() {
 		var saved bytes.Buffer
 		v.History.save(&saved) // writes to a buffer never fail
-		exported.Upload = &Upload{ID: historyUploadID, size: uint64(saved.Len()), chunks: slices.Collect(slices.Chunk(saved.Bytes(), MaxRestoreChunk))}
+		exported.Upload = &Upload{
+			ID: historyUploadID, size: uint64(saved.Len()),
+			chunks: slices.Collect(slices.Chunk(saved.Bytes(), MaxRestoreChunk)),
+		}
 	}
 	return SaveView(w, &exported)
 }
@@ -233,7 +236,8 @@ func readViewHeader(src io.Reader) (v *View, version byte, err error) {
 	r := wire.NewReader(header[len(viewMagic):])
 	version = r.Byte()
 	if version < 1 || version > viewVersionWithSecurity {
-		return nil, 0, fmt.Errorf("%w: snapshot version is %d, but this server supports 1 to %d; upgrade the server", wire.ErrNewer, version, viewVersionWithSecurity)
+		return nil, 0, fmt.Errorf("%w: snapshot version is %d, but this server supports 1 to %d; upgrade the server",
+			wire.ErrNewer, version, viewVersionWithSecurity)
 	}
 	v = &View{Index: r.Uvarint()}
 	if version >= 2 {
@@ -244,7 +248,8 @@ func readViewHeader(src io.Reader) (v *View, version byte, err error) {
 		v.Level, v.IndexOffset = Level(r.Byte()), r.Uvarint()
 	}
 	if v.Level > NewestLevel {
-		r.Fail(fmt.Errorf("%w: snapshot level is %d, but this server supports up to %d; upgrade the server", wire.ErrNewer, v.Level, NewestLevel))
+		r.Fail(fmt.Errorf("%w: snapshot level is %d, but this server supports up to %d; upgrade the server",
+			wire.ErrNewer, v.Level, NewestLevel))
 	}
 	return v, version, r.Close()
 }

@@ -84,7 +84,8 @@ func (v *View) NeedsStamp(cmd []byte, anyKey bool) bool {
 		for range r.Uvarint() {
 			target, verb, _ := r.Byte(), Verb(r.Byte()), r.Uvarint()
 			entry := wire.NewReader(r.Bytes(MaxCommandSize))
-			if verb.IsWrite() && (target == targetRow || anyKey || v.History.mayTrack(entry.Bytes(kv.MaxKey), verb == VerbDeleteTree)) {
+			if verb.IsWrite() && (target == targetRow || anyKey ||
+				v.History.mayTrack(entry.Bytes(kv.MaxKey), verb == VerbDeleteTree)) {
 				return true
 			}
 		}

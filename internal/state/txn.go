@@ -226,14 +226,16 @@ func (o *opRunner) readKey(op Operation) error {
 			return fmt.Errorf("failed to check index, key %q doesn't exist", key)
 		}
 		if e.ModifyIndex != op.Index {
-			return fmt.Errorf("failed index check for key %q, current modify index %d != %d", key, e.ModifyIndex, op.Index)
+			return fmt.Errorf("failed index check for key %q, current modify index %d != %d",
+				key, e.ModifyIndex, op.Index)
 		}
 	case VerbCheckSession:
 		if e == nil {
 			return fmt.Errorf("failed to check session, key %q doesn't exist", key)
 		}
 		if e.Session != op.Entry.Session {
-			return fmt.Errorf("failed session check for key %q, current session %q != %q", key, e.Session, op.Entry.Session)
+			return fmt.Errorf("failed session check for key %q, current session %q != %q",
+				key, e.Session, op.Entry.Session)
 		}
 	}
 	return o.addEntryMeta(e)

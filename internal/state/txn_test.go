@@ -79,7 +79,8 @@ func (l *testLog) stateHash() uint64 {
 
 func TestFailedTransactionHasNoEffect(t *testing.T) {
 	l := newTestLog(t)
-	l.txn(keyOp(VerbSet, "a", "1", 0), rowOp(VerbSet, nodeReg("n"), 0), rowOp(VerbSet, serviceReg("n", "web"), 0), rowOp(VerbSet, checkReg("n", "c", "web", catalog.Passing), 0))
+	l.txn(keyOp(VerbSet, "a", "1", 0), rowOp(VerbSet, nodeReg("n"), 0), rowOp(VerbSet, serviceReg("n", "web"), 0),
+		rowOp(VerbSet, checkReg("n", "c", "web", catalog.Passing), 0))
 	before := l.stateHash()
 	woken := 0
 	w := radix.NewWaiter(func() { woken++ })
@@ -116,7 +117,9 @@ func TestFailedTransactionHasNoEffect(t *testing.T) {
 func TestRollbackKeepsOtherCommandsInBatch(t *testing.T) {
 	l := newTestLog(t)
 	set := func(key string) []byte { return KVCommand(kv.Command{Op: kv.OpSet, Key: key}) }
-	failing := TxnCommand([]Operation{keyOp(VerbDelete, "before", "", 0), rowOp(VerbSet, nodeReg("n2"), 0), keyOp(VerbGet, "nothing", "", 0)})
+	failing := TxnCommand([]Operation{
+		keyOp(VerbDelete, "before", "", 0), rowOp(VerbSet, nodeReg("n2"), 0), keyOp(VerbGet, "nothing", "", 0),
+	})
 	succeeding := TxnCommand([]Operation{keyOp(VerbSet, "txn", "", 0)})
 	woken := 0
 	w := radix.NewWaiter(func() { woken++ })
@@ -144,7 +147,8 @@ func TestRollbackKeepsOtherCommandsInBatch(t *testing.T) {
 func TestTransactionDeletesLikeStandaloneCommand(t *testing.T) {
 	viaTxn, viaCommand := newTestLog(t), newTestLog(t)
 	for _, l := range []*testLog{viaTxn, viaCommand} {
-		l.txn(rowOp(VerbSet, nodeReg("n"), 0), rowOp(VerbSet, serviceReg("n", "web"), 0), rowOp(VerbSet, checkReg("n", "c", "web", catalog.Passing), 0), keyOp(VerbSet, "a/b", "", 0))
+		l.txn(rowOp(VerbSet, nodeReg("n"), 0), rowOp(VerbSet, serviceReg("n", "web"), 0),
+			rowOp(VerbSet, checkReg("n", "c", "web", catalog.Passing), 0), keyOp(VerbSet, "a/b", "", 0))
 	}
 	d := catalog.Deregistration{Node: "n", CheckID: "c"}
 	for _, id := range []string{"c", "web", ""} {

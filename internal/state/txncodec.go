@@ -33,7 +33,8 @@ func TxnCommand(ops []Operation) []byte {
 		if op.Entry != nil {
 			target, payload = targetKey, kv.AppendEntry(nil, op.Entry)
 		} else {
-			target, payload = targetRow, catalog.AppendCommand(nil, catalog.Command{Op: catalog.OpRegister, Registration: *op.Row})
+			target = targetRow
+			payload = catalog.AppendCommand(nil, catalog.Command{Op: catalog.OpRegister, Registration: *op.Row})
 		}
 		b = wire.AppendUvarint(append(b, target, byte(op.Verb)), op.Index)
 		b = wire.AppendBytes(b, payload)

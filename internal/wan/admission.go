@@ -33,7 +33,9 @@ func (d *Directory) CheckAdmission(newMembers, members []swim.Member) (err error
 			// The joining node's pool already has another cluster with our name. Unless
 			// the name is bound to our cluster, record that ours is the rejected one.
 			if i > 0 && dc.Cluster != d.Self.Cluster {
-				d.rejection = &NameTakenError{d.localDC, agenttags.ParseAgent(newMembers[0]).Datacenter, a.Cluster, d.Self.Cluster}
+				d.rejection = &NameTakenError{
+					d.localDC, agenttags.ParseAgent(newMembers[0]).Datacenter, a.Cluster, d.Self.Cluster,
+				}
 			}
 		case !a.HasClusterTag: // a server running the first release
 			continue
@@ -49,7 +51,8 @@ func (d *Directory) CheckAdmission(newMembers, members []swim.Member) (err error
 		}
 		d.newCandidate = d.addObservation(peerOf(n), false) || d.newCandidate
 		if err == nil && holder != nil {
-			err = fmt.Errorf("%s at %v is rejected while %s at %v is a member: %w", n.Name, n.Addr, holder.Name, holder.Addr, cause)
+			err = fmt.Errorf("%s at %v is rejected while %s at %v is a member: %w",
+				n.Name, n.Addr, holder.Name, holder.Addr, cause)
 		} else if i == 0 {
 			err = fmt.Errorf("%s at %v is rejected: %w", n.Name, n.Addr, cause)
 		}

@@ -36,7 +36,8 @@ func serverOf(m swim.Member) Server { return Server{m.Name, m.Addr, agenttags.Pa
 // supersedes reports whether b takes precedence over another binding for the same name.
 // The higher version wins, then the earlier Since, then the lower cluster ID.
 func (b Binding) supersedes(other Binding) bool {
-	return other.Cluster == 0 || cmp.Or(cmp.Compare(other.Version, b.Version), cmp.Compare(b.Since, other.Since), cmp.Compare(b.Cluster, other.Cluster)) < 0
+	return other.Cluster == 0 || cmp.Or(cmp.Compare(other.Version, b.Version), cmp.Compare(b.Since, other.Since),
+		cmp.Compare(b.Cluster, other.Cluster)) < 0
 }
 
 // Bindings returns all bindings, sorted by name.
@@ -127,7 +128,10 @@ func (d *Directory) Bind(name string, unixMilli int64) {
 // Accept reassigns a name from its current cluster to a candidate.
 func (d *Directory) Accept(name string, candidate Candidate, unixMilli int64) {
 	dc := d.getOrAdd(name)
-	dc.rebind(Binding{Name: dc.Name, Identity: candidate.Identity, Version: dc.Version + 1, Since: unixMilli, Servers: candidate.Servers})
+	dc.rebind(Binding{
+		Name: dc.Name, Identity: candidate.Identity, Version: dc.Version + 1,
+		Since: unixMilli, Servers: candidate.Servers,
+	})
 	d.refresh()
 }
 
@@ -182,7 +186,8 @@ func (d *Directory) ExpireAbsent(now, timeout time.Duration) {
 // CheckCaller returns an error if a request comes from a cluster other than the one
 // bound to the caller's datacenter name. cluster is 0 if the caller does not send it.
 func (d *Directory) CheckCaller(datacenter string, cluster raft.ClusterID) error {
-	if dc := d.datacenters[strings.ToLower(datacenter)]; dc != nil && dc.Cluster != 0 && cluster != 0 && cluster != dc.Cluster {
+	if dc := d.datacenters[strings.ToLower(datacenter)]; dc != nil && dc.Cluster != 0 &&
+		cluster != 0 && cluster != dc.Cluster {
 		return &NameTakenError{dc.Name, d.localDC, dc.Cluster, cluster}
 	}
 	return nil

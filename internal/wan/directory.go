@@ -73,7 +73,9 @@ func (d *Directory) isLocal(name string) bool { return strings.EqualFold(name, d
 func (d *Directory) getOrAdd(name string) *datacenter {
 	key := strings.ToLower(name)
 	if d.datacenters[key] == nil {
-		d.datacenters[key] = &datacenter{Binding: Binding{Name: name}, pool: new(forward.Pool), distance: unknownDistance}
+		d.datacenters[key] = &datacenter{
+			Binding: Binding{Name: name}, pool: new(forward.Pool), distance: unknownDistance,
+		}
 	}
 	return d.datacenters[key]
 }
@@ -135,7 +137,9 @@ func (d *Directory) refresh() {
 			d.refreshDatacenter(dc, members[dc])
 		}
 	}
-	d.sightings = slices.DeleteFunc(d.sightings, func(s observation) bool { return d.leftPool || d.accepts(s.Datacenter, s.Identity) })
+	d.sightings = slices.DeleteFunc(d.sightings, func(s observation) bool {
+		return d.leftPool || d.accepts(s.Datacenter, s.Identity)
+	})
 }
 
 // refreshDatacenter selects a remote datacenter's servers from the members that use its
@@ -168,7 +172,9 @@ func (d *Directory) refreshDatacenter(dc *datacenter, members []swim.Member) {
 		slices.SortFunc(servers, func(a, b Server) int { return cmp.Compare(a.Name, b.Name) })
 		dc.setServers(servers)
 	} else {
-		for _, s := range slices.SortedFunc(slices.Values(dc.Servers), func(a, b Server) int { return cmp.Compare(d.rank(a.Name), d.rank(b.Name)) }) {
+		for _, s := range slices.SortedFunc(slices.Values(dc.Servers), func(a, b Server) int {
+			return cmp.Compare(d.rank(a.Name), d.rank(b.Name))
+		}) {
 			usable = append(usable, forward.Server{Addr: s.Addr})
 		}
 	}
@@ -188,7 +194,9 @@ func median(rtts []time.Duration) time.Duration {
 // Names returns the names of all known datacenters, starting with the local one and
 // ordered by distance and then by name.
 func (d *Directory) Names() []string {
-	all := slices.DeleteFunc(d.sortedDatacenters(), func(dc *datacenter) bool { return !dc.hasServers() && !d.isLocal(dc.Name) })
+	all := slices.DeleteFunc(d.sortedDatacenters(), func(dc *datacenter) bool {
+		return !dc.hasServers() && !d.isLocal(dc.Name)
+	})
 	slices.SortFunc(all, func(a, b *datacenter) int {
 		return cmp.Or(cmp.Compare(a.distance, b.distance), cmp.Compare(a.Name, b.Name))
 	})

@@ -44,7 +44,9 @@ func noRTT(string) time.Duration { return 0 }
 
 func TestNewServerDoesNotDisplaceCurrentOne(t *testing.T) {
 	d := New("dc1", "a")
-	members := []swim.Member{wanMember(1, "dc1", swim.Alive), wanMember(4, "dc2", swim.Alive), wanMember(5, "dc2", swim.Alive), wanMember(6, "dc2", swim.Alive)}
+	members := []swim.Member{
+		wanMember(1, "dc1", swim.Alive), wanMember(4, "dc2", swim.Alive), wanMember(5, "dc2", swim.Alive), wanMember(6, "dc2", swim.Alive),
+	}
 	d.Update(members, noRTT)
 	first := routeOrder(t, d, "DC2")
 	d.Update(append(members, wanMember(7, "dc2", swim.Alive)), noRTT)
@@ -55,7 +57,9 @@ func TestNewServerDoesNotDisplaceCurrentOne(t *testing.T) {
 
 func TestFailedServerIsTriedLast(t *testing.T) {
 	d := New("dc1", "a")
-	d.Update([]swim.Member{wanMember(4, "dc2", swim.Dead), wanMember(5, "dc2", swim.Suspect), wanMember(6, "dc2", swim.Left), wanMember(7, "dc3", swim.Left)}, noRTT)
+	d.Update([]swim.Member{
+		wanMember(4, "dc2", swim.Dead), wanMember(5, "dc2", swim.Suspect), wanMember(6, "dc2", swim.Left), wanMember(7, "dc3", swim.Left),
+	}, noRTT)
 	if got := routeOrder(t, d, "dc2"); !slices.Equal(got, []int{5, 4}) {
 		t.Errorf("order = %v, want [5 4]", got)
 	}
@@ -67,8 +71,11 @@ func TestFailedServerIsTriedLast(t *testing.T) {
 func TestNamesAreSortedByDistance(t *testing.T) {
 	d := New("m", "a")
 	rtts := map[string]time.Duration{"s4.z": 5, "s5.z": 900, "s6.z": 7, "s7.b": 8}
-	d.Update([]swim.Member{wanMember(1, "m", swim.Alive), wanMember(4, "z", swim.Alive), wanMember(5, "z", swim.Alive), wanMember(6, "z", swim.Alive),
-		wanMember(7, "b", swim.Alive), wanMember(8, "c", swim.Alive), wanMember(9, "a", swim.Alive)}, func(name string) time.Duration { return rtts[name] })
+	d.Update([]swim.Member{wanMember(1, "m", swim.Alive), wanMember(4, "z", swim.Alive),
+		wanMember(5, "z", swim.Alive), wanMember(6, "z", swim.Alive),
+		wanMember(7, "b", swim.Alive), wanMember(8, "c", swim.Alive), wanMember(9, "a", swim.Alive)}, func(name string) time.Duration {
+		return rtts[name]
+	})
 	if got := d.Names(); !slices.Equal(got, []string{"m", "z", "b", "a", "c"}) {
 		t.Errorf("Names() = %v, want [m z b a c]", got)
 	}

@@ -70,7 +70,9 @@ func (d *Directory) accepts(name string, id agenttags.Identity) bool {
 // accepted. It reports whether the server was added.
 func (d *Directory) addObservation(p Peer, responded bool) bool {
 	if p.Cluster == 0 || !p.Addr.IsValid() || d.isLocal(p.Datacenter) || d.accepts(p.Datacenter, p.Identity) ||
-		len(d.sightings) == maxSightings || slices.ContainsFunc(d.sightings, func(s observation) bool { return s.Addr == p.Addr }) {
+		len(d.sightings) == maxSightings || slices.ContainsFunc(d.sightings, func(s observation) bool {
+		return s.Addr == p.Addr
+	}) {
 		return false
 	}
 	d.sightings = append(d.sightings, observation{p, responded})
@@ -133,7 +135,9 @@ func (d *Directory) ServersOutsidePool() []swim.Member {
 // Peers returns the remote servers to exchange bindings with. Servers that gossip
 // considers failed are included only if includeFailed is true.
 func (d *Directory) Peers(includeFailed bool) (peers []Peer) {
-	members := slices.DeleteFunc(slices.Clone(d.members), func(m swim.Member) bool { return m.State.Gone() || !includeFailed && !m.State.Live() })
+	members := slices.DeleteFunc(slices.Clone(d.members), func(m swim.Member) bool {
+		return m.State.Gone() || !includeFailed && !m.State.Live()
+	})
 	for _, m := range append(members, d.ServersOutsidePool()...) {
 		p := peerOf(m)
 		hasAddr := func(q Peer) bool { return q.Addr == p.Addr }

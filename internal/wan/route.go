@@ -44,7 +44,8 @@ func (d *Directory) checkOwnerKnown(dc *datacenter, name string) error {
 	switch {
 	// An operator must intervene if several clusters claim a free name, or if the bound
 	// cluster has no servers and an unaccepted one claims its name.
-	case len(d.Candidates(name)) > 1 && hasServers && dc.unbound, !hasServers && dc != nil && dc.Cluster != 0 && d.HasUnacceptedClaim(name):
+	case len(d.Candidates(name)) > 1 && hasServers && dc.unbound, !hasServers && dc != nil &&
+		dc.Cluster != 0 && d.HasUnacceptedClaim(name):
 		return fmt.Errorf(format, name, d.UnacceptedReason(name))
 	case hasServers || d.Joining:
 		return fmt.Errorf(format, name, ErrOwnerUnknown)

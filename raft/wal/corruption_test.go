@@ -261,7 +261,8 @@ func TestCorruptSnapshotFallsBackToPrevious(t *testing.T) {
 	if err != nil || !sameWithOlderSnapshot(stored, r.model.current) {
 		t.Fatal(describe(stored), err)
 	}
-	if repairs := w.Repairs(); len(repairs) != 2 || repairs[0].File != latestSnapshot || !strings.Contains(repairs[0].What, "fell back to the snapshot up to 2") {
+	if repairs := w.Repairs(); len(repairs) != 2 || repairs[0].File != latestSnapshot ||
+		!strings.Contains(repairs[0].What, "fell back to the snapshot up to 2") {
 		t.Errorf("Repairs() = %v, want two, starting with the fallback to snapshot 2", repairs)
 	}
 	// The fallback is permanent, and a new snapshot may reuse the index of the corrupt

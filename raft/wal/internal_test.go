@@ -38,7 +38,8 @@ func TestSnapshotHoldsEveryValidPeer(t *testing.T) {
 			_, _, writeErr := appendSnapshotHeader(nil, meta)
 			_, readErr := decodeMeta(appendMeta(nil, meta))
 			if valid := meta.Config.Validate() == nil; valid != (writeErr == nil) || valid != (readErr == nil) {
-				t.Fatalf("%d-byte ID, %d-byte address: valid = %v, but write = %v and read = %v", len(p.ID), len(p.Addr), valid, writeErr, readErr)
+				t.Fatalf("%d-byte ID, %d-byte address: valid = %v, but write = %v and read = %v",
+					len(p.ID), len(p.Addr), valid, writeErr, readErr)
 			}
 		}
 	}

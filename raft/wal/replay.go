@@ -98,14 +98,17 @@ func (r *replay) readSegments() (logEnd, error) {
 // segment was fully durable, so any invalid record is corruption.
 func (r *replay) readSealed(s *segment, data []byte, next segment) error {
 	if int64(len(data)) < next.header.prevEnd {
-		return corruptError(s.name, int64(len(data)), "file is truncated: according to %s, it extends to offset %d", next.name, next.header.prevEnd)
+		return corruptError(s.name, int64(len(data)), "file is truncated: according to %s, it extends to offset %d",
+			next.name, next.header.prevEnd)
 	}
 	loc := location{seed: s.seed, offset: headerSize}
 	for loc.offset < next.header.prevEnd {
 		res := parseRecord(data, loc.seed, loc.prev, loc.offset)
 		switch res.verdict {
 		case recordEmpty:
-			return corruptError(s.name, loc.offset, "records are missing: according to %s, the segment extends to offset %d", next.name, next.header.prevEnd)
+			return corruptError(s.name, loc.offset,
+				"records are missing: according to %s, the segment extends to offset %d",
+				next.name, next.header.prevEnd)
 		case recordTorn, recordForeign, recordCorrupt:
 			return corruptError(s.name, loc.offset, "%s", res.reason)
 		}
@@ -137,7 +140,8 @@ func (r *replay) readLast(s *segment, data []byte) (logEnd, error) {
 			return logEnd{}, paddingError(s, last)
 		}
 		if res.record.kind == kindSeal {
-			return logEnd{}, corruptError(s.name, loc.offset, "the log continues in segment %d, which is missing", s.header.seq+1)
+			return logEnd{}, corruptError(s.name, loc.offset, "the log continues in segment %d, which is missing",
+				s.header.seq+1)
 		}
 		if err := r.apply(s, res.record); err != nil {
 			return logEnd{}, err
@@ -148,7 +152,8 @@ func (r *replay) readLast(s *segment, data []byte) (logEnd, error) {
 
 // paddingError returns the error for a record whose padding is not zero.
 func paddingError(s *segment, rec record) error {
-	return corruptError(s.name, rec.loc.offset, "bytes between this record and the next, at offset %d, are not zero", rec.next)
+	return corruptError(s.name, rec.loc.offset, "bytes between this record and the next, at offset %d, are not zero",
+		rec.next)
 }
 
 // nextLocation returns the location after rec. Data that was durable when rec was
@@ -168,7 +173,8 @@ func (r *replay) checkTail(s *segment, data []byte, last record, res parseResult
 		return logEnd{}, corruptError(s.name, loc.offset, "the first record of the segment is missing")
 	}
 	if proof, ok := findDurabilityProof(data, loc.seed, loc.offset); ok {
-		return logEnd{}, corruptError(s.name, loc.offset, "record is missing, although the record at offset %d shows that it was durable", proof)
+		return logEnd{}, corruptError(s.name, loc.offset,
+			"record is missing, although the record at offset %d shows that it was durable", proof)
 	}
 	return r.endAfter(s, data, last, res), nil
 }
@@ -200,7 +206,8 @@ func (r *replay) endAfter(s *segment, data []byte, last record, res parseResult)
 	case size < wantSize:
 		e.needsNewSegment = true
 		findsShortSegment.Hit()
-		r.noteRepair(s.name, size, "file ends before the %d bytes that were preallocated; the log ends at offset %d", wantSize, loc.offset)
+		r.noteRepair(s.name, size, "file ends before the %d bytes that were preallocated; the log ends at offset %d",
+			wantSize, loc.offset)
 	}
 	return e
 }
@@ -272,7 +279,8 @@ func (r *replay) applyWrite(s *segment, payload []byte) error {
 func (r *replay) chooseSnapshot(available []position) (raft.SnapshotMeta, error) {
 	snap, first := r.state.snap, r.state.first
 	if first > snap.Index+1 {
-		return raft.SnapshotMeta{}, corruptError(r.segments[0].name, 0, "log begins at index %d, but the snapshot ends at %d", first, snap.Index)
+		return raft.SnapshotMeta{}, corruptError(r.segments[0].name, 0,
+			"log begins at index %d, but the snapshot ends at %d", first, snap.Index)
 	}
 	if snap == (position{}) {
 		return raft.SnapshotMeta{}, nil
@@ -285,7 +293,8 @@ func (r *replay) chooseSnapshot(available []position) (raft.SnapshotMeta, error)
 		older, olderErr := verifySnapshot(r.disk, available[i])
 		if olderErr == nil {
 			usesOlderSnapshot.Hit()
-			r.noteRepair(snapshotName(snap), 0, "fell back to the snapshot up to %d and the entries after it (%v)", available[i].Index, err)
+			r.noteRepair(snapshotName(snap), 0, "fell back to the snapshot up to %d and the entries after it (%v)",
+				available[i].Index, err)
 			return older, nil
 		}
 	}

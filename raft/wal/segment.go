@@ -59,7 +59,8 @@ func decodeSegmentHeader(b []byte) (segmentHeader, checksum, error) {
 	case checksum(field(28)) != crc:
 		return segmentHeader{}, 0, fmt.Errorf("segment header checksum mismatch")
 	case field(4) != formatVersion:
-		return segmentHeader{}, 0, fmt.Errorf("%w: format version %d, this program reads version %d", ErrNewer, field(4), formatVersion)
+		return segmentHeader{}, 0, fmt.Errorf("%w: format version %d, this program reads version %d",
+			ErrNewer, field(4), formatVersion)
 	case field(16) > maxSegmentSize:
 		return segmentHeader{}, 0, fmt.Errorf("segment size is out of range")
 	}
@@ -184,7 +185,8 @@ func createSegment(d Disk, h segmentHeader, b base) (tail, error) {
 		return tail{}, fmt.Errorf("wal: create a segment: %w", err)
 	}
 	buf, seed := h.append(nil)
-	rec, crc := finishRecord(b.append(slices.Clone(blankHeader[:])), kindBase, location{seed: seed, offset: headerSize, durable: headerSize})
+	rec, crc := finishRecord(b.append(slices.Clone(blankHeader[:])), kindBase,
+		location{seed: seed, offset: headerSize, durable: headerSize})
 	buf = append(buf, rec...)
 	end := int64(len(buf))
 	err = runSteps(

@@ -61,7 +61,8 @@ func appendSnapshotHeader(dst []byte, meta raft.SnapshotMeta) ([]byte, checksum,
 	}
 	m := appendMeta(nil, meta)
 	if len(m) > maxMetaBytes {
-		return nil, 0, fmt.Errorf("wal: create a snapshot up to %d: configuration is %d bytes, limit is %d", meta.Index, len(m), maxMetaBytes)
+		return nil, 0, fmt.Errorf("wal: create a snapshot up to %d: configuration is %d bytes, limit is %d",
+			meta.Index, len(m), maxMetaBytes)
 	}
 	dst = append(dst, snapshotMagic...)
 	dst = binary.BigEndian.AppendUint32(dst, formatVersion)
@@ -165,7 +166,8 @@ func (w *WAL) checkSnapshot(meta raft.SnapshotMeta) error {
 		return w.err
 	case meta.Index <= w.state.snap.Index:
 		dropsSnapshot.Hit()
-		return fmt.Errorf("%w: snapshot up to %d, but the current snapshot is at %d", ErrOrder, meta.Index, w.state.snap.Index)
+		return fmt.Errorf("%w: snapshot up to %d, but the current snapshot is at %d",
+			ErrOrder, meta.Index, w.state.snap.Index)
 	case meta.Index > w.state.last:
 		return fmt.Errorf("%w: snapshot up to %d, but the log ends at %d", ErrOrder, meta.Index, w.state.last)
 	}

@@ -52,7 +52,8 @@ func openSnapshot(d Disk, p position) (raft.SnapshotMeta, *SnapshotReader, error
 		err = r.readTrailer()
 	}
 	if err == nil && (position{meta.Index, meta.Term}) != p {
-		err = corruptError(name, 0, "snapshot has index %d and term %d, which do not match its file name", meta.Index, meta.Term)
+		err = corruptError(name, 0, "snapshot has index %d and term %d, which do not match its file name",
+			meta.Index, meta.Term)
 	}
 	if err != nil {
 		f.Close()
@@ -70,7 +71,8 @@ func (r *SnapshotReader) readHeader() (raft.SnapshotMeta, error) {
 	n := int64(binary.BigEndian.Uint32(head[8:]))
 	switch {
 	case string(head[:4]) != snapshotMagic:
-		return raft.SnapshotMeta{}, corruptError(r.name, 0, "not a snapshot: magic number is %q, want %q", head[:4], snapshotMagic)
+		return raft.SnapshotMeta{}, corruptError(r.name, 0, "not a snapshot: magic number is %q, want %q",
+			head[:4], snapshotMagic)
 	case n > maxMetaBytes:
 		return raft.SnapshotMeta{}, corruptError(r.name, 8, "snapshot metadata length is out of range")
 	}
@@ -85,7 +87,8 @@ func (r *SnapshotReader) readHeader() (raft.SnapshotMeta, error) {
 		return raft.SnapshotMeta{}, corruptError(r.name, 0, "snapshot metadata checksum mismatch")
 	}
 	if version := binary.BigEndian.Uint32(head[4:]); version != formatVersion {
-		return raft.SnapshotMeta{}, decodeError(r.name, 4, fmt.Errorf("%w: format version %d, this program reads version %d", ErrNewer, version, formatVersion))
+		return raft.SnapshotMeta{}, decodeError(r.name, 4,
+			fmt.Errorf("%w: format version %d, this program reads version %d", ErrNewer, version, formatVersion))
 	}
 	meta, err := decodeMeta(head[snapshotHeaderSize:])
 	if err != nil {
@@ -113,7 +116,8 @@ func (r *SnapshotReader) readTrailer() error {
 	r.size = int64(binary.BigEndian.Uint64(trailer))
 	blocks := (r.size + blockSize - 1) / blockSize
 	if r.size < 0 || r.size > end || r.start+r.size+blocks*checksumSize+snapshotTrailerSize != end {
-		return corruptError(r.name, end-snapshotTrailerSize, "snapshot body does not match its recorded length of %d bytes", r.size)
+		return corruptError(r.name, end-snapshotTrailerSize,
+			"snapshot body does not match its recorded length of %d bytes", r.size)
 	}
 	return nil
 }

@@ -121,7 +121,8 @@ func TestGarbageAfterLastRecordIsDiscarded(t *testing.T) {
 					}
 					got, repairs, err := s.open(t, content)
 					if err != nil || !sameState(got, last) || len(repairs) != 1 {
-						t.Errorf("%d bytes of garbage (%.4x…) at %d (of %d), %s: got %s, %v, repairs %v", n, garbage, offset, end, placement, describe(got), err, repairs)
+						t.Errorf("%d bytes of garbage (%.4x…) at %d (of %d), %s: got %s, %v, repairs %v",
+							n, garbage, offset, end, placement, describe(got), err, repairs)
 					}
 				}
 			}

@@ -18,10 +18,12 @@ type Bug struct {
 	Rule    string // the guarantee that the bug breaks
 	Section string // the section of a paper or of the docs that states the guarantee
 	Checker string // name of the invariant that should detect it
-	Scope   string // area to search: raft, swim, kv, catalog, locks, datacenters, access, long, stores, routine, disk, sim, agent, or tests; "" means all
-	Rare    string // if set, why a short search may miss the bug
-	Story   string // if set, a scenario in which Checker is the first to detect the bug
-	Edits   []Edit
+	// area to search: raft, swim, kv, catalog, locks, datacenters, access, long,
+	// stores, routine, disk, sim, agent, or tests; "" means all
+	Scope string
+	Rare  string // if set, why a short search may miss the bug
+	Story string // if set, a scenario in which Checker is the first to detect the bug
+	Edits []Edit
 }
 
 // names returns the bug's name and, if the bug was renamed, its released name.
@@ -38,7 +40,10 @@ var files embed.FS
 
 // scopes lists the valid values of Bug.Scope. See searchFocus for the scopes that are
 // not also values of the search's -only flag.
-var scopes = []string{"raft", "disk", "swim", "kv", "catalog", "locks", "datacenters", "access", "long", "stores", "routine", "sim", agentScope, testsScope}
+var scopes = []string{
+	"raft", "disk", "swim", "kv", "catalog", "locks", "datacenters", "access",
+	"long", "stores", "routine", "sim", agentScope, testsScope,
+}
 
 // All returns the built-in bugs, sorted by scope and then by name.
 func All() ([]Bug, error) { return In(files) }
@@ -100,7 +105,8 @@ func Parse(name, text string) (Bug, error) {
 		key string
 		to  *string
 	}{{"what", &b.What}, {"rule", &b.Rule}, {"section", &b.Section}, {"checker", &b.Checker}, {"scope", &b.Scope}}
-	text = strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\r\n", "\n") // tolerate a BOM and CRLF from Windows editors
+	// tolerate a BOM and CRLF from Windows editors
+	text = strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\r\n", "\n")
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
 	for i, f := range fields {
 		value, ok := strings.CutPrefix(lines[0], f.key+": ")

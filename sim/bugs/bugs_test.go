@@ -100,7 +100,8 @@ func newTypeChecker(t *testing.T, all []Bug) *typeChecker {
 		}
 	}
 	slices.Sort(dirs)
-	cmd := exec.Command("go", append([]string{"list", "-export", "-deps", "-json=Dir,ImportPath,GoFiles,Export"}, slices.Compact(dirs)...)...)
+	cmd := exec.Command("go", append([]string{"list", "-export", "-deps", "-json=Dir,ImportPath,GoFiles,Export"},
+		slices.Compact(dirs)...)...)
 	cmd.Dir, cmd.Stderr = root, os.Stderr
 	out, err := cmd.Output()
 	if err != nil {

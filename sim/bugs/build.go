@@ -101,7 +101,8 @@ var errPanic = errors.New("the program panicked")
 // panicked reports whether stderr contains the Go runtime's report of a panic or fatal
 // error.
 func panicked(stderr string) bool {
-	return strings.Contains(stderr, "\ngoroutine ") && (strings.Contains(stderr, "panic: ") || strings.Contains(stderr, "fatal error: "))
+	return strings.Contains(stderr, "\ngoroutine ") &&
+		(strings.Contains(stderr, "panic: ") || strings.Contains(stderr, "fatal error: "))
 }
 
 // run runs the program and returns its output. Exit status 1 is not an error; it means

@@ -55,7 +55,8 @@ func TestStoryMustViolateExpectedInvariant(t *testing.T) {
 		k := Kill{Bug: Bug{Name: "b", Checker: c.checker, Story: "wait 1s\n"}}
 		tester := &bugTester{builder: &b, clean: program{file, c.clean}}
 		err := tester.runStory(context.Background(), program{file, "b"}, &k)
-		if c.want == "" && (err != nil || k.ScenarioRule != "the rule") || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
+		if c.want == "" && (err != nil || k.ScenarioRule != "the rule") ||
+			c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("case %+v: error %v, invariant %q", c, err, k.ScenarioRule)
 		}
 	}

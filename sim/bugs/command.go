@@ -41,7 +41,8 @@ func (c Command) Run(ctx context.Context, args []string) error {
 	shrink := fs.Bool("shrink", false, "shrink each bug's first failing random run instead of printing the matrix")
 	seconds := fs.Float64("seconds", 60, "with -shrink, the time limit per bug in seconds")
 	md := fs.String("md", "", "write the matrix to this file, as Markdown")
-	output := fs.String("o", "", "only build a simulator that contains the bugs, to this file; "+Switch+" selects the bug to enable")
+	output := fs.String("o", "", "only build a simulator that contains the bugs, to this file; "+
+		Switch+" selects the bug to enable")
 	replay := fs.Bool("replay", false, "repeat the recorded runs, and search only for the bugs that they no longer catch")
 	save := fs.Bool("record", false, "record the run that catches each bug, and update the kill matrix")
 	if err := command.ParseOptions(fs, args); err != nil {

@@ -32,7 +32,9 @@ func groupScope(all []Bug) (string, error) {
 }
 
 // searchInGroups tests bugs of the given scope, with the first seeds of the fault tests.
-func (c Command) searchInGroups(ctx context.Context, all []Bug, scope string, seeds uint64, quiet bool) (Matrix, error) {
+func (c Command) searchInGroups(
+	ctx context.Context, all []Bug, scope string, seeds uint64, quiet bool,
+) (Matrix, error) {
 	m := Matrix{Limit: seeds}
 	bld, err := newBuilder(ctx)
 	if err != nil {

@@ -76,7 +76,8 @@ const tableHeader = "bug                               section                  
 // text returns the bug's row in the text table.
 func (k Kill) text() string {
 	if k.Bug.Scope == testsScope {
-		return fmt.Sprintf("%-50s %s\n", k.Bug.Name, strings.TrimSpace(cmp.Or(k.Scenario, "nothing")+"  "+k.ScenarioRule))
+		return fmt.Sprintf("%-50s %s\n",
+			k.Bug.Name, strings.TrimSpace(cmp.Or(k.Scenario, "nothing")+"  "+k.ScenarioRule))
 	}
 	seeds, virtual, caughtBy := "-", fmt.Sprintf("%.0f", k.Virtual), "nothing"
 	if k.Virtual == 0 && k.Bug.Scope != agentScope {

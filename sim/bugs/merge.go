@@ -143,7 +143,10 @@ func (m *merger) add(number int, b Bug) (bool, error) {
 			changed = append(changed, file+" "+name)
 			pending[s] = append(pending[s],
 				change{f.bodyStart, fmt.Sprintf("\n\tif %s {\n\t\t%s\n\t}\n", b.enabledExpr(), call)},
-				change{len(s.text), "\n" + plantedSrc.text[plantedFunc.start:plantedFunc.nameEnd] + suffix + plantedSrc.text[plantedFunc.nameEnd:plantedFunc.end] + "\n"})
+				change{
+					len(s.text), "\n" + plantedSrc.text[plantedFunc.start:plantedFunc.nameEnd] + suffix +
+						plantedSrc.text[plantedFunc.nameEnd:plantedFunc.end] + "\n",
+				})
 		}
 	}
 	for s, changes := range pending {
@@ -182,7 +185,10 @@ func parseSource(file, text string) (*source, error) {
 		if !ok || f.Body == nil {
 			continue
 		}
-		fn := function{decl: f, start: offset(f.Pos()), end: offset(f.End()), nameEnd: offset(f.Name.End()), bodyStart: offset(f.Body.Lbrace) + 1}
+		fn := function{
+			decl: f, start: offset(f.Pos()), end: offset(f.End()), nameEnd: offset(f.Name.End()),
+			bodyStart: offset(f.Body.Lbrace) + 1,
+		}
 		s.funcs[text[fn.start:fn.nameEnd]] = fn // the key includes the receiver
 		s.skeleton += text[last:fn.start] + text[fn.start:fn.nameEnd]
 		last = fn.end

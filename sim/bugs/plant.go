@@ -23,7 +23,8 @@ func (b Bug) Plant(read func(file string) ([]byte, error)) (map[string]string, e
 			text = string(src)
 		}
 		if n := occurrences(text, e.Old); n != 1 {
-			return nil, fmt.Errorf("bugs: plant %s: the old lines occur %d times in %s, want once:\n%s", b.Name, n, e.File, e.Old)
+			return nil, fmt.Errorf("bugs: plant %s: the old lines occur %d times in %s, want once:\n%s",
+				b.Name, n, e.File, e.Old)
 		}
 		planted[e.File] = strings.TrimPrefix(strings.Replace("\n"+text, "\n"+e.Old, "\n"+e.New, 1), "\n")
 	}

@@ -146,7 +146,8 @@ func (r *recordRun) reportOutdated() {
 	if r.dir != "" {
 		command += " -dir " + r.dir
 	}
-	fmt.Fprintf(r.Out, "\nThe record is out of date for %s.\nTo refresh it, run: %s\n", strings.Join(names, ", "), command)
+	fmt.Fprintf(r.Out, "\nThe record is out of date for %s.\nTo refresh it, run: %s\n",
+		strings.Join(names, ", "), command)
 }
 
 // checkInvariants returns an error if all built-in bugs were tested and an invariant was

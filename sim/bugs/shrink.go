@@ -52,7 +52,8 @@ const shrinkHeader = "bug                                  seed  faults  nodes  
 // text returns the bug's row in the text table.
 func (s Shrunk) text() string {
 	return fmt.Sprintf("%-35s %5d %7d %6d %9d %6d %6d %6d %7.1f %7.1f  %s\n",
-		s.Bug, s.Seed, s.Faults, s.Nodes, s.Requests, s.Story, s.Past, s.Runs, s.WallS, s.CPUS, strings.Join(s.exceeded(), ", "))
+		s.Bug, s.Seed, s.Faults, s.Nodes, s.Requests, s.Story, s.Past,
+		s.Runs, s.WallS, s.CPUS, strings.Join(s.exceeded(), ", "))
 }
 
 // shrink finds the first seed that fails with the bug, and shrinks that run. It returns

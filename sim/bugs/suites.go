@@ -194,7 +194,8 @@ func (sb *suiteBuilder) faultSuite(seeds uint64) suite {
 	s := suite{name: faultTestName, tests: seedNames(seeds), links: sb.linkedInto(faultTestPackage)}
 	s.run = oneByOne(func(bugs []Bug, test string) (string, error) {
 		t, _ := parseTrial(test)
-		out, ok, err := sb.goTest(faultTestPackage, bugs, "-test.run=^"+faultTestName+"$", "-seeds=1", fmt.Sprint("-from=", t.seed))
+		out, ok, err := sb.goTest(faultTestPackage, bugs, "-test.run=^"+faultTestName+"$",
+			"-seeds=1", fmt.Sprint("-from=", t.seed))
 		if ok {
 			return "", err
 		}

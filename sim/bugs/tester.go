@@ -74,7 +74,8 @@ func (t *bugTester) checkClean(ctx context.Context, scope string, from, seeds ui
 		return err
 	}
 	if failed := result.firstFailure(); failed != nil {
-		return fmt.Errorf("bugs: the code without a bug violates %q with seed %d of scope %s: %s", failed.Rule, failed.Seed, scope, failed.Detail)
+		return fmt.Errorf("bugs: the code without a bug violates %q with seed %d of scope %s: %s",
+			failed.Rule, failed.Seed, scope, failed.Detail)
 	}
 	return nil
 }

@@ -119,7 +119,8 @@ func (c *ackChecker) checkAgainstLeader(a Agent, m *raft.Message, match raft.Ind
 	}
 	if e, known := c.leaders.entryOf(m.Cluster, m.Term, match); known && !durable.contains(e) {
 		c.Fail(ruleMessagesMatchLog, []string{a.Host().Name(), string(m.To)},
-			"%s sends %v, but its disk lacks the leader's entry from term %d at index %d", a.Host().Name(), m, e.Term, match)
+			"%s sends %v, but its disk lacks the leader's entry from term %d at index %d",
+			a.Host().Name(), m, e.Term, match)
 	}
 }
 
@@ -138,7 +139,8 @@ func (c *ackChecker) After(a Agent, st *server.Status) {
 	for _, p := range s.Raft().Peers() {
 		if acked := c.stateOf(a).matches[peerTerm{p.ID, st.Term}]; p.Match > acked {
 			c.Fail(ruleMatchIndex, []string{h.Name(), string(p.ID)},
-				"%s has match index %d for %s, which has acknowledged only %d in term %d", h.Name(), p.Match, p.ID, acked, st.Term)
+				"%s has match index %d for %s, which has acknowledged only %d in term %d",
+				h.Name(), p.Match, p.ID, acked, st.Term)
 		}
 	}
 }

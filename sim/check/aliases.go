@@ -26,12 +26,14 @@ func (c *aliasChecker) Sampled(a Agent) {
 			want = catalog.Passing
 		}
 		for _, other := range checks {
-			if !isAlias(other) && affectsInstance(other, target) && want != catalog.Critical && other.Check.Status != catalog.Passing {
+			if !isAlias(other) && affectsInstance(other, target) && want != catalog.Critical &&
+				other.Check.Status != catalog.Passing {
 				want = other.Check.Status
 			}
 		}
 		if chk.Check.Status != want {
-			c.Fail(ruleAlias, hostNames(a.Host()), "%s is an alias of %s and should be %s, but the agent has %s", chk.Check.CheckID, target, want, formatList(describeChecks(checks)))
+			c.Fail(ruleAlias, hostNames(a.Host()), "%s is an alias of %s and should be %s, but the agent has %s",
+				chk.Check.CheckID, target, want, formatList(describeChecks(checks)))
 		}
 	}
 }

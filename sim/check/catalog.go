@@ -46,7 +46,8 @@ func (c *nodeChecker) Committed(a Agent, e raft.Entry, _ *state.View) {
 	const catalogStore = 2 // as defined in package server
 	// Skip all entries except catalog deregistrations. The second byte of the header
 	// selects the store, and the second byte of the command is the operation.
-	if e.Kind != raft.EntryCommand || len(e.Data) < commandHeader+2 || e.Data[1] != catalogStore || e.Data[commandHeader+1] != byte(catalog.OpDeregister) {
+	if e.Kind != raft.EntryCommand || len(e.Data) < commandHeader+2 || e.Data[1] != catalogStore ||
+		e.Data[commandHeader+1] != byte(catalog.OpDeregister) {
 		return
 	}
 	cmd, err := catalog.DecodeCommand(e.Data[commandHeader:])
@@ -54,7 +55,8 @@ func (c *nodeChecker) Committed(a Agent, e raft.Entry, _ *state.View) {
 		return
 	}
 	name := cmd.Deregistration.Node
-	if h := hostNamed(c, name); h != nil && !h.Leaving() && !c.rejoinedRecently(h) && !c.Expelled(name) && !mayBeReaped(c, h) {
+	if h := hostNamed(c, name); h != nil && !h.Leaving() && !c.rejoinedRecently(h) &&
+		!c.Expelled(name) && !mayBeReaped(c, h) {
 		c.Fail(ruleNodeStays, hostNames(a.Host(), h), "%s is deregistered at index %d", name, e.Index)
 	}
 }
@@ -62,7 +64,9 @@ func (c *nodeChecker) Committed(a Agent, e raft.Entry, _ *state.View) {
 // mayBeReaped reports whether a host has been down long enough for gossip to have
 // reaped it. It requires only 7/8 of ReapAfter, because an agent's clock may run fast.
 func mayBeReaped(w World, h Host) bool {
-	return h.Agent() == nil && slices.ContainsFunc(runningServers(w), func(a Agent) bool { return w.Now()-h.Changed() > a.Gossip().ReapAfter*7/8 })
+	return h.Agent() == nil && slices.ContainsFunc(runningServers(w), func(a Agent) bool {
+		return w.Now()-h.Changed() > a.Gossip().ReapAfter*7/8
+	})
 }
 
 // rejoinedRecently reports whether an agent recently came back after leaving, in which
@@ -83,7 +87,8 @@ func (c *nodeChecker) News(a Agent, subject Host, e swim.Event) {
 	var poll func()
 	poll = func() {
 		m, known := a.Member(subject.Name())
-		if c.Disturbed() > notifiedAt || !a.Server().Status().Leading || !known || m.State != swim.Dead || m.Incarnation != e.Member.Incarnation {
+		if c.Disturbed() > notifiedAt || !a.Server().Status().Leading || !known || m.State != swim.Dead ||
+			m.Incarnation != e.Member.Incarnation {
 			return
 		}
 		if c.isolated(a) {
@@ -95,7 +100,8 @@ func (c *nodeChecker) News(a Agent, subject Host, e swim.Event) {
 			a.Later(isolationPollInterval, poll)
 		default:
 			c.Fail(ruleFailedIsCritical, hostNames(a.Host(), subject),
-				"%s learned at %.6fs that %s failed, but its catalog still shows it as %s", a.Host().Name(), notifiedAt.Seconds(), subject.Name(), got)
+				"%s learned at %.6fs that %s failed, but its catalog still shows it as %s",
+				a.Host().Name(), notifiedAt.Seconds(), subject.Name(), got)
 		}
 	}
 	poll()
@@ -139,8 +145,10 @@ func (c *nodeChecker) Quiet() {
 				continue // gossip may not have discovered it yet
 			}
 			wasInCatalog := i < len(c.wasInCatalog) && c.wasInCatalog[i] && !mayBeReaped(c, other) && !other.Leaving()
-			if got := Health(a.Server().View(), other.Name()); !validStatus(other, got, wasInCatalog) && !c.Early(ruleCatalogMatchesGossip, boundRejoin) {
-				c.Fail(ruleCatalogMatchesGossip, hostNames(h, other), "serfHealth of %s is %s, which does not match the host's actual state", other.Name(), got)
+			if got := Health(a.Server().View(), other.Name()); !validStatus(other, got, wasInCatalog) &&
+				!c.Early(ruleCatalogMatchesGossip, boundRejoin) {
+				c.Fail(ruleCatalogMatchesGossip, hostNames(h, other),
+					"serfHealth of %s is %s, which does not match the host's actual state", other.Name(), got)
 			}
 		}
 	}

@@ -133,12 +133,14 @@ func (c *claimChecker) Gossiped(a Agent, packets []swim.Packet) {
 		expected, minIncarnation = nil, 0 // the reply was too late, or a join has not accepted it yet
 	}
 	if self.Incarnation < minIncarnation {
-		c.Fail(rulePrecedence, hostNames(a.Host()), "%s is accused at incarnation %d and does not refute it", name, minIncarnation-1)
+		c.Fail(rulePrecedence, hostNames(a.Host()), "%s is accused at incarnation %d and does not refute it",
+			name, minIncarnation-1)
 	}
 	for _, want := range expected {
 		got := viewOf(a, want.name)
 		if got.changed = want.changed; got != want {
-			c.Fail(rulePrecedence, []string{name, want.name}, "%s lists %s as %v at incarnation %d and address %v, want %v at incarnation %d and address %v",
+			c.Fail(rulePrecedence, []string{name, want.name},
+				"%s lists %s as %v at incarnation %d and address %v, want %v at incarnation %d and address %v",
 				name, want.name, got.state, got.incarnation, got.addr, want.state, want.incarnation, want.addr)
 		}
 		if want.changed && !exp.isPushPull {
@@ -161,7 +163,8 @@ func (c *claimChecker) checkRetransmits(a Agent, exp *gossipExpectations, packet
 	for _, p := range packets {
 		for s := range swim.Inspect(p.Data) {
 			for i := range exp.broadcasts {
-				if u := &exp.broadcasts[i]; string(s.Name) == u.name && s.Kind == u.state.String() && s.Incarnation == u.incarnation {
+				if u := &exp.broadcasts[i]; string(s.Name) == u.name && s.Kind == u.state.String() &&
+					s.Incarnation == u.incarnation {
 					u.transmits++
 				}
 			}
@@ -175,11 +178,13 @@ func (c *claimChecker) checkRetransmits(a Agent, exp *gossipExpectations, packet
 	}
 	exp.broadcasts = slices.DeleteFunc(exp.broadcasts, func(u pendingBroadcast) bool {
 		current := viewOf(a, u.name)
-		if current.state != u.state || current.incarnation != u.incarnation || a.LiveMembers() < 2 || u.transmits >= cfg.RetransmitMult {
+		if current.state != u.state || current.incarnation != u.incarnation || a.LiveMembers() < 2 ||
+			u.transmits >= cfg.RetransmitMult {
 			return true
 		}
 		if u.transmits < u.rounds-2 {
-			c.Fail(ruleGossiped, []string{a.Host().Name(), u.name}, "in %d gossip rounds, %s sent only %d updates saying that %s is %v at incarnation %d",
+			c.Fail(ruleGossiped, []string{a.Host().Name(), u.name},
+				"in %d gossip rounds, %s sent only %d updates saying that %s is %v at incarnation %d",
 				u.rounds, a.Host().Name(), u.transmits, u.name, u.state, u.incarnation)
 		}
 		return false
@@ -191,11 +196,16 @@ func (c *claimChecker) checkReply(a Agent, reply []byte) {
 	var sent []memberView
 	for s := range swim.InspectState(reply) {
 		state, _ := claimedState(s)
-		sent = append(sent, memberView{name: string(s.Name), known: true, state: state, incarnation: s.Incarnation, addr: s.Addr})
+		sent = append(sent, memberView{
+			name: string(s.Name), known: true, state: state, incarnation: s.Incarnation, addr: s.Addr,
+		})
 	}
 	for _, m := range a.Members() {
-		if view := viewOf(a, m.Name); len(sent) > 0 && len(c.Hosts()) < 100 && !slices.Contains(sent, view) { // large pools send a joining member partial state
-			c.Fail(ruleMemberList, hostNames(a.Host()), "%s lists %s as %v at incarnation %d, but its push/pull state does not", a.Host().Name(), m.Name, m.State, m.Incarnation)
+		if view := viewOf(a, m.Name); len(sent) > 0 && len(c.Hosts()) < 100 && !slices.Contains(sent, view) {
+			// large pools send a joining member partial state
+			c.Fail(ruleMemberList, hostNames(a.Host()),
+				"%s lists %s as %v at incarnation %d, but its push/pull state does not",
+				a.Host().Name(), m.Name, m.State, m.Incarnation)
 		}
 	}
 }
@@ -212,18 +222,23 @@ func (c *claimChecker) Sampled(a Agent) {
 		stateDiffers := last.state != m.State && !(last.state.Live() && m.State.Live())
 		reported := known && !last.reaped && !stateDiffers
 		if !reported || m.State.Live() && !sameMetadata(last.member, m) {
-			c.Fail(ruleMemberList, hostNames(a.Host(), h), "%s lists %+v, but its last event reported %+v", a.Host().Name(), m, last.member)
+			c.Fail(ruleMemberList, hostNames(a.Host(), h), "%s lists %+v, but its last event reported %+v",
+				a.Host().Name(), m, last.member)
 		}
 		// A restarted agent may reuse an incarnation, and a suspicion carries no
 		// metadata.
-		if other := h.Agent(); other != nil && m.State == swim.Alive && other.Self().Incarnation == m.Incarnation && other.Self().ID == m.ID &&
+		if other := h.Agent(); other != nil && m.State == swim.Alive &&
+			other.Self().Incarnation == m.Incarnation && other.Self().ID == m.ID &&
 			h.Starts() == 1 && !sameMetadata(other.Self(), m) {
-			c.Fail(ruleMemberList, hostNames(a.Host(), h), "%s lists %+v, but that member's own record is %+v", a.Host().Name(), m, other.Self())
+			c.Fail(ruleMemberList, hostNames(a.Host(), h), "%s lists %+v, but that member's own record is %+v",
+				a.Host().Name(), m, other.Self())
 		}
 		// The extra eighth allows for a slow clock. The time counts from when the agent
 		// learned of the departure, which may be later than the departure itself.
-		if reapAfter := a.Gossip().ReapAfter; !m.State.Live() && c.Now()-last.at > reapAfter+reapAfter/8 && a.Host().Well(last.at) {
-			c.Fail(ruleReaped, hostNames(a.Host(), h), "%s has listed %s as %v for %v", a.Host().Name(), m.Name, m.State, c.Now()-last.at)
+		if reapAfter := a.Gossip().ReapAfter; !m.State.Live() &&
+			c.Now()-last.at > reapAfter+reapAfter/8 && a.Host().Well(last.at) {
+			c.Fail(ruleReaped, hostNames(a.Host(), h), "%s has listed %s as %v for %v",
+				a.Host().Name(), m.Name, m.State, c.Now()-last.at)
 		}
 	}
 }
@@ -233,14 +248,18 @@ func (c *claimChecker) Sampled(a Agent) {
 func (c *claimChecker) News(a Agent, subject Host, e swim.Event) {
 	prev, known := c.gossip.lastReport(a, subject.Name())
 	reapAfter := a.Gossip().ReapAfter
-	if e.Kind == swim.Reaped && (prev.state.Live() || c.Now()-prev.at < reapAfter/2-reapAfter/8) { // it may have learned of the departure halfway through
-		c.Fail(ruleReaped, hostNames(a.Host(), subject), "%s reaps %s, which it has listed as %v for only %v", a.Host().Name(), subject.Name(), prev.state, c.Now()-prev.at)
+	if e.Kind == swim.Reaped && (prev.state.Live() || c.Now()-prev.at < reapAfter/2-reapAfter/8) {
+		// it may have learned of the departure halfway through
+		c.Fail(ruleReaped, hostNames(a.Host(), subject), "%s reaps %s, which it has listed as %v for only %v",
+			a.Host().Name(), subject.Name(), prev.state, c.Now()-prev.at)
 	}
 	if known && prev.state.Live() && prev.id != e.Member.ID && prev.member.Addr != e.Member.Addr {
-		c.Fail(rulePrecedence, hostNames(a.Host(), subject), "%s reassigns the name of a live member at %v to %+v", a.Host().Name(), prev.member.Addr, e.Member)
+		c.Fail(rulePrecedence, hostNames(a.Host(), subject), "%s reassigns the name of a live member at %v to %+v",
+			a.Host().Name(), prev.member.Addr, e.Member)
 	}
 	if known && prev.reaped && !e.Member.State.Live() && subject.Changed() < prev.at-reapAfter {
-		c.Fail(ruleReaped, hostNames(a.Host(), subject), "%s had reaped %s, but lists it as %v again", a.Host().Name(), subject.Name(), e.Member.State)
+		c.Fail(ruleReaped, hostNames(a.Host(), subject), "%s had reaped %s, but lists it as %v again",
+			a.Host().Name(), subject.Name(), e.Member.State)
 	}
 }
 
@@ -249,8 +268,10 @@ func (c *claimChecker) Quiet() {
 	for _, a := range runningAgents(c) {
 		for _, other := range runningAgents(c) {
 			self := other.Self()
-			if m, known := a.Member(self.Name); known && m.State == swim.Alive && m.Incarnation == self.Incarnation && m.ID == self.ID && !sameMetadata(m, self) && !c.Early(ruleMemberList, boundRejoin) {
-				c.Fail(ruleMemberList, hostNames(a.Host(), other.Host()), "%s lists %+v, but that member's own record is %+v", a.Host().Name(), m, self)
+			if m, known := a.Member(self.Name); known && m.State == swim.Alive && m.Incarnation == self.Incarnation &&
+				m.ID == self.ID && !sameMetadata(m, self) && !c.Early(ruleMemberList, boundRejoin) {
+				c.Fail(ruleMemberList, hostNames(a.Host(), other.Host()),
+					"%s lists %+v, but that member's own record is %+v", a.Host().Name(), m, self)
 			}
 		}
 	}

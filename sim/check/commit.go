@@ -47,11 +47,14 @@ func (c *commitChecker) After(a Agent, st *server.Status) {
 	case st.Applied < applied:
 		c.Fail(ruleCommitMonotonic, hostNames(a.Host()), "applied index decreased from %d to %d", applied, st.Applied)
 	case st.Applied > uint64(st.Commit):
-		c.Fail(ruleCommitMonotonic, hostNames(a.Host()), "applied index is %d, but only entries up to %d are committed", st.Applied, st.Commit)
+		c.Fail(ruleCommitMonotonic, hostNames(a.Host()), "applied index is %d, but only entries up to %d are committed",
+			st.Applied, st.Commit)
 	case st.Commit > st.Last:
-		c.Fail(ruleCommitMonotonic, hostNames(a.Host()), "commit index is %d, but the log ends at %d", st.Commit, st.Last)
+		c.Fail(ruleCommitMonotonic, hostNames(a.Host()), "commit index is %d, but the log ends at %d",
+			st.Commit, st.Last)
 	}
-	if *c.leaders.lastLeaderTerm.of(a) == st.Term && st.Commit > prev.index { // it is leader, or stepped down during this event
+	if *c.leaders.lastLeaderTerm.of(a) == st.Term && st.Commit > prev.index {
+		// it is leader, or stepped down during this event
 		c.checkLeaderCommit(a, st, prev.config)
 	}
 	prev.index, prev.config = st.Commit, st.Config
@@ -68,11 +71,13 @@ func (c *commitChecker) checkLeaderCommit(a Agent, st *server.Status, prevConfig
 		return // compacted into a snapshot
 	}
 	if e.Term != st.Term {
-		c.Fail(ruleCommitOwnTerm, hostNames(h), "%s is leader in term %d and commits up to %d, an entry from term %d", h.Name(), st.Term, e.Index, e.Term)
+		c.Fail(ruleCommitOwnTerm, hostNames(h), "%s is leader in term %d and commits up to %d, an entry from term %d",
+			h.Name(), st.Term, e.Index, e.Term)
 	}
 	// The event that advanced the commit index may also have changed the configuration.
 	if !c.durable(e, st.Config) && !c.durable(e, prevConfig) {
-		c.Fail(ruleCommitMajority, hostNames(h), "%s commits up to %d, but that entry is not durable on a majority of the %s", h.Name(), e.Index, st.Config)
+		c.Fail(ruleCommitMajority, hostNames(h),
+			"%s commits up to %d, but that entry is not durable on a majority of the %s", h.Name(), e.Index, st.Config)
 	}
 }
 

@@ -81,7 +81,8 @@ func (c *contactChecker) After(a Agent, st *server.Status) {
 	}
 	if c.Now()-contact.quorumLostAt > stepDownGrace {
 		c.Fail(ruleStepDown, hostNames(a.Host()),
-			"%s is leader in term %d, but has not heard from a majority of the %s for %v", a.Host().Name(), st.Term, st.Config, quorumTimeout+stepDownGrace)
+			"%s is leader in term %d, but has not heard from a majority of the %s for %v",
+			a.Host().Name(), st.Term, st.Config, quorumTimeout+stepDownGrace)
 	}
 }
 
@@ -102,5 +103,6 @@ func (c *contactChecker) majorityResponded(a Agent, voters []raft.Peer, within t
 // excluding the current instant.
 func (c *contactChecker) respondedRecently(a Agent, id raft.NodeID) bool {
 	h, lastResponse := hostByID(c, id), c.agents.of(a).lastResponse
-	return h != nil && h.Num() < len(lastResponse) && lastResponse[h.Num()] < c.Now() && c.Now()-lastResponse[h.Num()] < contactCheckInterval
+	return h != nil && h.Num() < len(lastResponse) && lastResponse[h.Num()] < c.Now() &&
+		c.Now()-lastResponse[h.Num()] < contactCheckInterval
 }

@@ -46,7 +46,9 @@ func (c *datacenterChecker) Leaves(a Agent, prev *Trip, timeout time.Duration) *
 	t.forwardedBy = append(slices.Clip(t.forwardedBy), a.Host().Datacenter())
 	a.Later(timeout+deadlineSlack, func() {
 		if !t.done {
-			c.Fail(ruleRemoteDeadline, hostNames(a.Host()), "%s forwarded a request at %.6fs that has not finished after %v", a.Host().Name(), start.Seconds(), timeout+deadlineSlack)
+			c.Fail(ruleRemoteDeadline, hostNames(a.Host()),
+				"%s forwarded a request at %.6fs that has not finished after %v",
+				a.Host().Name(), start.Seconds(), timeout+deadlineSlack)
 		}
 	})
 	return t
@@ -56,7 +58,8 @@ func (c *datacenterChecker) Leaves(a Agent, prev *Trip, timeout time.Duration) *
 // once if it is retried because the first server did not respond.
 func (t *Trip) Arrives(a Agent) {
 	if len(t.forwardedBy) > 1 {
-		t.Fail(ruleSingleHop, hostNames(a.Host()), "a request was forwarded from %s to %s", strings.Join(t.forwardedBy, " to "), a.Host().Datacenter())
+		t.Fail(ruleSingleHop, hostNames(a.Host()), "a request was forwarded from %s to %s",
+			strings.Join(t.forwardedBy, " to "), a.Host().Datacenter())
 	}
 }
 
@@ -83,7 +86,8 @@ func (c *datacenterChecker) Answered(op *history.Op, a Agent) {
 		}
 	}
 	if c.Clear() {
-		c.Fail(ruleLocalWrite, hostNames(a.Host()), "%v after %v, although the servers of %s are healthy", op, op.End-op.Begin, a.Host().Datacenter())
+		c.Fail(ruleLocalWrite, hostNames(a.Host()), "%v after %v, although the servers of %s are healthy",
+			op, op.End-op.Begin, a.Host().Datacenter())
 	}
 }
 
@@ -103,7 +107,9 @@ func (c *datacenterChecker) Quiet() {
 				continue
 			}
 			if m, known := a.Abroad(other.Name()); !known || m.State != swim.Alive {
-				c.Fail(ruleReconnect, hostNames(h, other), "%s and %s have been connected since %.6fs, but %s considers %s dead", h.Name(), other.Name(), since.Seconds(), h.Name(), other.Name())
+				c.Fail(ruleReconnect, hostNames(h, other),
+					"%s and %s have been connected since %.6fs, but %s considers %s dead",
+					h.Name(), other.Name(), since.Seconds(), h.Name(), other.Name())
 			}
 		}
 	}

@@ -70,7 +70,9 @@ func (c *deathChecker) News(a Agent, subject Host, e swim.Event) {
 		}
 	case Packet, Exchange:
 		if known && !prev.reaped && prev.state == swim.Alive {
-			c.Fail(ruleFailureDetected, hostNames(a.Host(), subject), "%s marks the live member %s failed based only on another member's report", a.Host().Name(), subject.Name())
+			c.Fail(ruleFailureDetected, hostNames(a.Host(), subject),
+				"%s marks the live member %s failed based only on another member's report",
+				a.Host().Name(), subject.Name())
 		}
 	}
 	if e.Member.ID == string(subject.ID()) { // otherwise the event is about an earlier machine with that name
@@ -94,7 +96,8 @@ func (c *deathChecker) checkFalsePositive(a Agent, subject Host) {
 	since := max(subject.TroubledAt(), a.Host().TroubledAt())
 	if c.Now()-since > falsePositiveWindow && c.Fair() {
 		c.Fail(ruleNoFalsePositive, hostNames(a.Host(), subject),
-			"%s declares %s dead, but it has been running since %.6fs and both have been healthy since %.6fs", a.Host().Name(), subject.Name(), subject.Changed().Seconds(), since.Seconds())
+			"%s declares %s dead, but it has been running since %.6fs and both have been healthy since %.6fs",
+			a.Host().Name(), subject.Name(), subject.Changed().Seconds(), since.Seconds())
 	}
 }
 
@@ -107,7 +110,9 @@ func (c *deathChecker) Gossiped(a Agent, packets []swim.Packet) {
 		return
 	}
 	for _, m := range packets {
-		*unreported = slices.DeleteFunc(*unreported, func(f detectedFailure) bool { return containsUpdate(m.Data, swim.Dead, f.name) })
+		*unreported = slices.DeleteFunc(*unreported, func(f detectedFailure) bool {
+			return containsUpdate(m.Data, swim.Dead, f.name)
+		})
 		for i := range *unreported {
 			(*unreported)[i].packetsLeft--
 		}
@@ -116,7 +121,9 @@ func (c *deathChecker) Gossiped(a Agent, packets []swim.Packet) {
 		m, _ := a.Member(f.name)
 		stillDead := m.State == swim.Dead && m.Incarnation == f.incarnation
 		if stillDead && f.packetsLeft <= 0 {
-			c.Fail(ruleFailureGossiped, []string{a.Host().Name(), f.name}, "%s declared %s dead, then sent %d packets without that update", a.Host().Name(), f.name, gossipWithinPackets)
+			c.Fail(ruleFailureGossiped, []string{a.Host().Name(), f.name},
+				"%s declared %s dead, then sent %d packets without that update",
+				a.Host().Name(), f.name, gossipWithinPackets)
 		}
 		return !stillDead
 	})

@@ -81,7 +81,9 @@ func (c *latencyChecker) checkResponses(a Agent) {
 	})
 	for i, w := range *list {
 		if w.applied {
-			c.Fail(rulePromptResponse, hostNames(a.Host()), "%s was applied at index %d at least %v ago, but has no response", w.op.Request(), raft.Index(w.op.At), sampleInterval)
+			c.Fail(rulePromptResponse, hostNames(a.Host()),
+				"%s was applied at index %d at least %v ago, but has no response",
+				w.op.Request(), raft.Index(w.op.At), sampleInterval)
 		}
 		(*list)[i].applied = w.op.At != 0 && w.op.At <= a.Server().View().ClientIndex()
 	}
@@ -90,7 +92,9 @@ func (c *latencyChecker) checkResponses(a Agent) {
 func (c *latencyChecker) checkSynced(a Agent) {
 	h, prev := a.Host(), c.syncs.of(a)
 	servers := runningServers(c)
-	i := slices.IndexFunc(servers, func(l Agent) bool { return l.Server().Status().Leading && l.Host().Group() == h.Group() })
+	i := slices.IndexFunc(servers, func(l Agent) bool {
+		return l.Server().Status().Leading && l.Host().Group() == h.Group()
+	})
 	if i < 0 || h.Leaving() || !c.faultFree() {
 		*prev = syncProgress{}
 		return
@@ -99,11 +103,15 @@ func (c *latencyChecker) checkSynced(a Agent) {
 	mismatched, changed := difference(inAgent, inCatalog), difference(inAgent, prev.previous)
 	for _, desc := range without(prev.unsynced, changed) {
 		if slices.Contains(mismatched, desc) && prev.samples > 1 {
-			c.Fail(rulePromptSync, hostNames(h, servers[i].Host()), "%s was added or removed at least %v ago; the agent has %s, the catalog has %s", desc, sampleInterval, formatList(inAgent), formatList(inCatalog))
+			c.Fail(rulePromptSync, hostNames(h, servers[i].Host()),
+				"%s was added or removed at least %v ago; the agent has %s, the catalog has %s",
+				desc, sampleInterval, formatList(inAgent), formatList(inCatalog))
 		}
 	}
 	// The nested calls to without compute the intersection of changed and mismatched.
-	*prev = syncProgress{samples: prev.samples + 1, previous: inAgent, unsynced: without(changed, without(changed, mismatched))}
+	*prev = syncProgress{
+		samples: prev.samples + 1, previous: inAgent, unsynced: without(changed, without(changed, mismatched)),
+	}
 }
 
 // difference returns the strings that are in exactly one of a and b.

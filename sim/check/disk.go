@@ -59,7 +59,8 @@ func (c *diskChecker) Started(a Agent, stored raft.Stored, _ *state.View) {
 	if old := c.forHost(h); old != nil && !old.allows(recovered) {
 		c.Fail(RuleSynced, hostNames(h),
 			"recovered term %d, vote %q and a log up to %d, but term %d, vote %q and a log up to %d were confirmed durable, with %d writes pending",
-			recovered.Hard.Term, recovered.Hard.Vote, recovered.Last(), old.durable.Hard.Term, old.durable.Hard.Vote, old.durable.Last(), len(old.pending))
+			recovered.Hard.Term, recovered.Hard.Vote, recovered.Last(), old.durable.Hard.Term,
+			old.durable.Hard.Vote, old.durable.Last(), len(old.pending))
 	}
 	for len(c.byHost) <= h.Num() {
 		c.byHost = append(c.byHost, nil)
@@ -182,9 +183,10 @@ func (img *Image) votedFor(id raft.NodeID, term raft.Term) bool {
 // equal reports whether two images match, ignoring entries that either has compacted.
 func (img *Image) equal(other Image) bool {
 	base := max(img.base, other.base)
-	return img.Hard == other.Hard && img.Last() == other.Last() && slices.EqualFunc(img.entriesAfter(base), other.entriesAfter(base), func(a, b raft.Entry) bool {
-		return a.Index == b.Index && a.Term == b.Term && a.Kind == b.Kind && bytes.Equal(a.Data, b.Data)
-	})
+	return img.Hard == other.Hard && img.Last() == other.Last() &&
+		slices.EqualFunc(img.entriesAfter(base), other.entriesAfter(base), func(a, b raft.Entry) bool {
+			return a.Index == b.Index && a.Term == b.Term && a.Kind == b.Kind && bytes.Equal(a.Data, b.Data)
+		})
 }
 
 // entriesAfter returns the entries that follow index i.
@@ -220,21 +222,27 @@ func (c *durabilityChecker) Sends(a Agent, m server.PeerMessage) {
 			return // a pre-vote is for a term that has not started
 		}
 		if b.Granted && !durable.votedFor(msg.To, msg.Term) {
-			c.Fail(rulePersistFirst, hostNames(a.Host()), "votes for %s in term %d; its disk has a vote for %q in term %d", msg.To, msg.Term, durable.Hard.Vote, durable.Hard.Term)
+			c.Fail(rulePersistFirst, hostNames(a.Host()),
+				"votes for %s in term %d; its disk has a vote for %q in term %d",
+				msg.To, msg.Term, durable.Hard.Vote, durable.Hard.Term)
 		}
 	case raft.VoteRequest:
 		if b.Pre {
 			return
 		}
 		if !durable.votedFor(a.Host().ID(), msg.Term) {
-			c.Fail(rulePersistFirst, hostNames(a.Host()), "requests votes in term %d; its disk has a vote for %q in term %d", msg.Term, durable.Hard.Vote, durable.Hard.Term)
+			c.Fail(rulePersistFirst, hostNames(a.Host()),
+				"requests votes in term %d; its disk has a vote for %q in term %d",
+				msg.Term, durable.Hard.Vote, durable.Hard.Term)
 		}
 	case raft.AppendAccept:
 		if b.Match > durable.Last() {
-			c.Fail(rulePersistFirst, hostNames(a.Host()), "acknowledges its log up to %d; its disk has it only up to %d", b.Match, durable.Last())
+			c.Fail(rulePersistFirst, hostNames(a.Host()),
+				"acknowledges its log up to %d; its disk has it only up to %d", b.Match, durable.Last())
 		}
 	}
 	if durable.Hard.Term < msg.Term {
-		c.Fail(rulePersistFirst, hostNames(a.Host()), "sends a message in term %d; its disk has term %d", msg.Term, durable.Hard.Term)
+		c.Fail(rulePersistFirst, hostNames(a.Host()), "sends a message in term %d; its disk has term %d",
+			msg.Term, durable.Hard.Term)
 	}
 }

@@ -69,7 +69,8 @@ func ComparePlaces(a, b dns.Place) int {
 func (c *discoveryChecker) LookedUp(h Host, service string, start time.Duration, got Answer) {
 	if a := h.Agent(); a.Server() != nil && got.Err == nil {
 		if want := Usable(a.Server().View().Catalog, service); !slices.Equal(want, got.Places) {
-			c.Fail(RuleDNSCatalog, hostNames(h), "%s: got %v, but the catalog has %v", service, got, Answer{Places: want})
+			c.Fail(RuleDNSCatalog, hostNames(h), "%s: got %v, but the catalog has %v",
+				service, got, Answer{Places: want})
 			return
 		}
 	}
@@ -77,7 +78,8 @@ func (c *discoveryChecker) LookedUp(h Host, service string, start time.Duration,
 		return
 	}
 	if got.Err != nil {
-		c.Fail(ruleDNSAvailable, hostNames(h), "%s: no response since %.6fs, although the cluster is healthy", service, start.Seconds())
+		c.Fail(ruleDNSAvailable, hostNames(h), "%s: no response since %.6fs, although the cluster is healthy",
+			service, start.Seconds())
 	}
 	for _, i := range c.instances(h, service) {
 		c.checkInstance(h, i, start, got)
@@ -102,7 +104,8 @@ func (c *discoveryChecker) instances(h Host, service string) (list []Instance) {
 // checkInstance compares a lookup result with the actual state of one instance.
 func (c *discoveryChecker) checkInstance(h Host, i Instance, start time.Duration, got Answer) {
 	since, usable, detectWithin := c.availability(i)
-	if slices.Contains(got.Places, i.endpoint()) == usable || start <= since+detectWithin+boundPropagation || usable && i.hasAliasCheck() {
+	if slices.Contains(got.Places, i.endpoint()) == usable ||
+		start <= since+detectWithin+boundPropagation || usable && i.hasAliasCheck() {
 		return
 	}
 	hosts, id, node := hostNames(h, i.Host), i.Definition.Spec.ID, i.Host.Name()
@@ -133,7 +136,8 @@ func (c *discoveryChecker) Executed(h Host, v *state.View, q *catalog.Query, sta
 			continue
 		}
 		if since, usable, detectWithin := c.availability(i); !usable && start > since+detectWithin+boundPropagation {
-			c.Fail(ruleQueryCritical, hostNames(h, i.Host), "%s: %s on %s has been unusable since %.6fs, which should be visible within %v; got %v",
+			c.Fail(ruleQueryCritical, hostNames(h, i.Host),
+				"%s: %s on %s has been unusable since %.6fs, which should be visible within %v; got %v",
 				q.Name, i.Definition.Spec.ID, i.Host.Name(), since.Seconds(), detectWithin+boundPropagation, got)
 		}
 	}
@@ -145,7 +149,8 @@ func (c *discoveryChecker) Bound(h Host, v *state.View) {
 	queries, _ := v.Catalog.Queries(nil)
 	for _, q := range queries {
 		if sess, _ := v.KV.Session(q.Session, nil); q.Session != "" && sess == nil {
-			c.Fail(ruleQuerySession, hostNames(h), "%s at index %d has query %s, but not its session %s", h.Name(), v.Index, q.Name, q.Session)
+			c.Fail(ruleQuerySession, hostNames(h), "%s at index %d has query %s, but not its session %s",
+				h.Name(), v.Index, q.Name, q.Session)
 		}
 	}
 }

@@ -60,7 +60,8 @@ func (c *gossipChecker) News(a Agent, subject Host, e swim.Event) {
 func (c *gossipChecker) checkIncarnation(a Agent, subject Host, m swim.Member) {
 	if highest := c.highestIncarnation(subject); m.Incarnation > highest {
 		c.Fail(ruleIncarnation, hostNames(a.Host(), subject),
-			"%s sees %s at incarnation %d, but that member has only reached %d", a.Host().Name(), subject.Name(), m.Incarnation, highest)
+			"%s sees %s at incarnation %d, but that member has only reached %d",
+			a.Host().Name(), subject.Name(), m.Incarnation, highest)
 	}
 }
 
@@ -75,7 +76,8 @@ func (c *gossipChecker) checkRejoin(a Agent, subject Host, e swim.Event) {
 	}
 	if m := e.Member; m.Incarnation <= prev.incarnation && !(prev.reaped && subject.Agent() != nil) {
 		c.Fail(ruleResurrection, hostNames(a.Host(), subject),
-			"%s listed %s at incarnation %d as %v, and now as %v at incarnation %d", a.Host().Name(), subject.Name(), prev.incarnation, prev.state, m.State, m.Incarnation)
+			"%s listed %s at incarnation %d as %v, and now as %v at incarnation %d",
+			a.Host().Name(), subject.Name(), prev.incarnation, prev.state, m.State, m.Incarnation)
 	}
 }
 
@@ -86,5 +88,7 @@ func (c *gossipChecker) record(a Agent, e swim.Event) {
 	if *reports == nil {
 		*reports = map[string]memberReport{}
 	}
-	(*reports)[e.Member.Name] = memberReport{e.Member.ID, e.Member.State, e.Member.Incarnation, e.Kind == swim.Reaped, c.Now(), e.Member}
+	(*reports)[e.Member.Name] = memberReport{
+		e.Member.ID, e.Member.State, e.Member.Incarnation, e.Kind == swim.Reaped, c.Now(), e.Member,
+	}
 }

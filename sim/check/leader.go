@@ -71,7 +71,8 @@ func (c *leaderChecker) checkLease(t *termLeaders, a Agent, st *server.Status) {
 	}
 	if st.Term < t.highestTerm && a.Server().Current(a.Now()) {
 		newLeader := t.leaders[t.highestTerm].host
-		c.Fail(ruleLease, hostNames(a.Host(), newLeader), "%s holds a lease from term %d, but %s is leader in term %d", a.Host().Name(), st.Term, newLeader.Name(), t.highestTerm)
+		c.Fail(ruleLease, hostNames(a.Host(), newLeader), "%s holds a lease from term %d, but %s is leader in term %d",
+			a.Host().Name(), st.Term, newLeader.Name(), t.highestTerm)
 	}
 }
 

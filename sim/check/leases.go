@@ -94,12 +94,15 @@ func (c *leaseChecker) Sends(a Agent, m server.PeerMessage) {
 	case raft.TimeoutNow:
 		c.stateFor(a, m.Body.Raft.Term).transferred = true
 	case raft.VoteRequest:
-		if b.Pre && m.Body.Raft.Term == l.term+1 && a.Now() < l.leaseEnd && a.Server().Status().Role == raft.PreCandidate {
-			c.Fail(ruleHonorLease, hostNames(a.Host()), "%s requests pre-votes only %v after a heartbeat", a.Host().Name(), a.Now()-l.leaseEnd+minElectionTimeout)
+		if b.Pre && m.Body.Raft.Term == l.term+1 && a.Now() < l.leaseEnd &&
+			a.Server().Status().Role == raft.PreCandidate {
+			c.Fail(ruleHonorLease, hostNames(a.Host()), "%s requests pre-votes only %v after a heartbeat",
+				a.Host().Name(), a.Now()-l.leaseEnd+minElectionTimeout)
 		}
 	case raft.VoteResponse:
 		if b.Granted && l.requestDuringLease == (voteRequest{m.To, m.Body.Raft.Term, b.Pre}) {
-			c.Fail(ruleHonorLease, []string{a.Host().Name(), string(m.To)}, "%s grants %s a vote, although it has just heard from its leader", a.Host().Name(), m.To)
+			c.Fail(ruleHonorLease, []string{a.Host().Name(), string(m.To)},
+				"%s grants %s a vote, although it has just heard from its leader", a.Host().Name(), m.To)
 		}
 	}
 }
@@ -124,9 +127,12 @@ func (c *leaseChecker) After(a Agent, st *server.Status) {
 	end := ackTimes[(len(ackTimes)-1)/2] + minElectionTimeout - leaseMargin
 	switch {
 	case !st.Leading || l.transferred:
-		c.Fail(ruleLeaseMajority, hostNames(a.Host()), "%s holds a lease in term %d, although it has stepped down or transferred leadership", a.Host().Name(), st.Term)
+		c.Fail(ruleLeaseMajority, hostNames(a.Host()),
+			"%s holds a lease in term %d, although it has stepped down or transferred leadership", a.Host().Name(), st.Term)
 	case a.Server().Current(end):
-		c.Fail(ruleLeaseMajority, hostNames(a.Host()), "the lease of %s is still valid %v from now, when a majority no longer backs it", a.Host().Name(), end-a.Now())
+		c.Fail(ruleLeaseMajority, hostNames(a.Host()),
+			"the lease of %s is still valid %v from now, when a majority no longer backs it",
+			a.Host().Name(), end-a.Now())
 	}
 }
 
@@ -151,7 +157,9 @@ func (c *barrierChecker) startRead(a Agent, mode state.ReadMode) func(error) {
 	before, start := a.Server().Status(), a.Now()
 	return func(err error) {
 		if err == nil && mode != state.Stale && a.Server().View().Index < minIndex {
-			c.Fail(ruleBarrier, hostNames(a.Host()), "%s reads at index %d, but a server had applied %d when the read started", a.Host().Name(), raft.Index(a.Server().View().Index), raft.Index(minIndex))
+			c.Fail(ruleBarrier, hostNames(a.Host()),
+				"%s reads at index %d, but a server had applied %d when the read started",
+				a.Host().Name(), raft.Index(a.Server().View().Index), raft.Index(minIndex))
 		}
 		if err == nil && mode == state.Consistent && before.Leading {
 			c.checkConfirmed(a, before, start)

@@ -81,7 +81,8 @@ func (first firstWrites) appendWrites(ops []linear.Op, op *history.Op, keys []st
 	write := func(kind linear.Kind, key string) linear.Op {
 		l := linearOp(op, kind, key)
 		l.Value, l.Want = first.uniqueValue(op.Value, op.ID), op.Want
-		l.Failed, l.Unknown = op.Outcome == history.Unmet, op.Outcome == history.Pending || op.Outcome == history.Unknown
+		l.Failed, l.Unknown = op.Outcome == history.Unmet, op.Outcome == history.Pending ||
+			op.Outcome == history.Unknown
 		if op.Outcome == history.Acked {
 			l.Index = op.Index
 		}

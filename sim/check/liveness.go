@@ -53,9 +53,11 @@ func (c *livenessChecker) Seen(h Host, since time.Duration) {
 		listedAsLive := state == swim.Alive.String() || state == swim.Suspect.String()
 		switch {
 		case h.Agent() != nil && !listedAsLive:
-			c.Fail(ruleAlive, hostNames(observer, h), "%s has been running since %.6fs, but %s lists it as %s", h.Name(), h.Changed().Seconds(), observer.Name(), state)
+			c.Fail(ruleAlive, hostNames(observer, h), "%s has been running since %.6fs, but %s lists it as %s",
+				h.Name(), h.Changed().Seconds(), observer.Name(), state)
 		case h.Agent() == nil && listedAsLive:
-			c.Fail(ruleDead, hostNames(observer, h), "%s has been down since %.6fs, but %s lists it as %s", h.Name(), h.Changed().Seconds(), observer.Name(), state)
+			c.Fail(ruleDead, hostNames(observer, h), "%s has been down since %.6fs, but %s lists it as %s",
+				h.Name(), h.Changed().Seconds(), observer.Name(), state)
 		}
 	}
 }
@@ -73,8 +75,10 @@ func (c *livenessChecker) Quiet() {
 			case state == swim.Suspect.String() && c.Now()-c.Disturbed() < maxSuspicionTimeout(len(c.Hosts()))*11/10:
 				// The suspicion may have started during the faults, and the agent's
 				// clock may be slow.
-			case up && state != swim.Alive.String() && h.Pool() == other.Pool() && !c.recentlyDeclaredDead(a, other) && !c.Early(ruleAlive, boundRejoin):
-				c.Fail(ruleAlive, hostNames(h, other), "%s is running, but %s lists it as %s", other.Name(), h.Name(), state)
+			case up && state != swim.Alive.String() && h.Pool() == other.Pool() && !c.recentlyDeclaredDead(a, other) &&
+				!c.Early(ruleAlive, boundRejoin):
+				c.Fail(ruleAlive, hostNames(h, other), "%s is running, but %s lists it as %s",
+					other.Name(), h.Name(), state)
 			case !up && state == swim.Alive.String() && !c.Early(ruleDead, boundRejoin):
 				c.Fail(ruleDead, hostNames(h, other), "%s is down, but %s lists it as alive", other.Name(), h.Name())
 			}

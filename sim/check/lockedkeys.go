@@ -32,6 +32,7 @@ func (s *lockStep) checkValueStored() {
 		succeeds = old.Session == s.cmd.Session
 	}
 	if succeeds && (e.Flags != s.cmd.Flags || !bytes.Equal(e.Value, s.cmd.Value)) {
-		s.Fail(ruleAdvisory, nil, "index %d writes %q with flags %d, but %s has %q with flags %d", s.index(), s.cmd.Value, s.cmd.Flags, e.Key, e.Value, e.Flags)
+		s.Fail(ruleAdvisory, nil, "index %d writes %q with flags %d, but %s has %q with flags %d",
+			s.index(), s.cmd.Value, s.cmd.Flags, e.Key, e.Value, e.Flags)
 	}
 }

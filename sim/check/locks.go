@@ -38,7 +38,9 @@ type lockChecker struct {
 
 // checkEntry checks the effect of one entry in a cluster's log.
 func (c *lockChecker) checkEntry(id raft.ClusterID, command []byte, prev, next *state.View) {
-	s := lockStep{lockChecker: c, prev: prev, next: next, cmd: decodeKVCommand(command), tenure: c.sessions.tenures.of(id)}
+	s := lockStep{
+		lockChecker: c, prev: prev, next: next, cmd: decodeKVCommand(command), tenure: c.sessions.tenures.of(id),
+	}
 	s.checkSessions()
 	if next.IndexOffset == prev.IndexOffset {
 		s.checkHolders()
@@ -90,15 +92,18 @@ func (s *lockStep) index() raft.Index { return raft.Index(s.next.Index) }
 func (s *lockStep) checkSessions() {
 	for _, sess := range sessionsOf(s.next) {
 		if reason := failedDependency(s.next, sess); reason != "" {
-			s.Fail(ruleSessionDependencies, nil, "session %s still exists at index %d, but %s", sess.ID, s.index(), reason)
+			s.Fail(ruleSessionDependencies, nil, "session %s still exists at index %d, but %s",
+				sess.ID, s.index(), reason)
 		}
 	}
 	for _, sess := range sessionsOf(s.prev) {
 		if remaining, _ := s.next.KV.Session(sess.ID, nil); remaining != nil {
 			continue
 		}
-		if destroyed := s.cmd.Op == kv.OpSessionDestroy && s.cmd.Session == sess.ID; !destroyed && failedDependency(s.next, sess) == "" {
-			s.Fail(ruleInvalidationCause, nil, "session %s was invalidated at index %d, but it was not destroyed and its node and checks are healthy", sess.ID, s.index())
+		if destroyed := s.cmd.Op == kv.OpSessionDestroy && s.cmd.Session == sess.ID; !destroyed &&
+			failedDependency(s.next, sess) == "" {
+			s.Fail(ruleInvalidationCause, nil,
+				"session %s was invalidated at index %d, but it was not destroyed and its node and checks are healthy", sess.ID, s.index())
 		}
 		if failedDependency(s.next, sess) != "" {
 			s.sessions.invalidated[sess.ID] = true
@@ -116,11 +121,13 @@ func (s *lockStep) checkLostLock(sess *kv.Session, key string) {
 	notDeleted := sess.Behavior == kv.BehaviorDelete && e != nil
 	notReleased := sess.Behavior == kv.BehaviorRelease && (e == nil || e.Session != "")
 	if notDeleted || notReleased {
-		s.Fail(ruleBehavior, nil, "session %s with behavior %s was invalidated at index %d, but %s is %+v", sess.ID, sess.Behavior, s.index(), key, e)
+		s.Fail(ruleBehavior, nil, "session %s with behavior %s was invalidated at index %d, but %s is %+v",
+			sess.ID, sess.Behavior, s.index(), key, e)
 	}
 	d, delayed := s.next.KV.Delay(key)
 	if delayed != (sess.LockDelay > 0) || delayed && (d.For != sess.LockDelay || d.Index != s.next.ClientIndex()) {
-		s.Fail(ruleDelayStarts, nil, "session %s with a lock-delay of %v was invalidated at index %d, but %s has the delay %+v", sess.ID, sess.LockDelay, s.index(), key, d)
+		s.Fail(ruleDelayStarts, nil, "session %s with a lock-delay of %v was invalidated at index %d, but %s has the delay %+v",
+			sess.ID, sess.LockDelay, s.index(), key, d)
 	}
 	s.sessions.delayStartedAt[key] = s.Now()
 	s.sessions.lastHolder[key] = sess
@@ -167,23 +174,30 @@ func (s *lockStep) checkHolderChange(old, e *kv.Entry) {
 	case old.Session == e.Session:
 	case e.Session == "":
 		holder, _ := s.next.KV.Session(old.Session, nil)
-		if released := s.cmd.Op == kv.OpRelease && s.cmd.Key == e.Key && s.cmd.Session == old.Session; !released && holder != nil {
-			s.Fail(ruleOneHolder, nil, "%s was held by session %s, which still exists and did not release it, but is free at index %d", e.Key, old.Session, s.index())
+		if released := s.cmd.Op == kv.OpRelease && s.cmd.Key == e.Key &&
+			s.cmd.Session == old.Session; !released && holder != nil {
+			s.Fail(ruleOneHolder, nil, "%s was held by session %s, which still exists and did not release it, but is free at index %d",
+				e.Key, old.Session, s.index())
 		}
 	case old.Session != "" || s.cmd.Op != kv.OpAcquire || s.cmd.Key != e.Key || s.cmd.Session != e.Session:
-		s.Fail(ruleOneHolder, nil, "the lock on %s passes from session %q to %q at index %d", e.Key, old.Session, e.Session, s.index())
+		s.Fail(ruleOneHolder, nil, "the lock on %s passes from session %q to %q at index %d",
+			e.Key, old.Session, e.Session, s.index())
 	default:
 		wantLockIndex++
 		s.sessions.checkNewHolder(e)
 		if sess, _ := s.prev.KV.Session(e.Session, nil); sess == nil {
-			s.Fail(ruleOneHolder, nil, "session %s does not exist, but acquires the lock on %s at index %d", e.Session, e.Key, s.index())
+			s.Fail(ruleOneHolder, nil, "session %s does not exist, but acquires the lock on %s at index %d",
+				e.Session, e.Key, s.index())
 		}
 		if d, ok := s.prev.KV.Delay(e.Key); ok {
-			s.Fail(ruleDelayStarts, nil, "session %s acquires the lock on %s at index %d, during the lock-delay that started at index %d", e.Session, e.Key, s.index(), raft.Index(d.Index))
+			s.Fail(ruleDelayStarts, nil,
+				"session %s acquires the lock on %s at index %d, during the lock-delay that started at index %d",
+				e.Session, e.Key, s.index(), raft.Index(d.Index))
 		}
 	}
 	if e.LockIndex != wantLockIndex {
-		s.Fail(ruleLockIndex, nil, "the LockIndex of %s changes from %d to %d at index %d, while its holder changes from %q to %q", e.Key, old.LockIndex, e.LockIndex, s.index(), old.Session, e.Session)
+		s.Fail(ruleLockIndex, nil, "the LockIndex of %s changes from %d to %d at index %d, while its holder changes from %q to %q",
+			e.Key, old.LockIndex, e.LockIndex, s.index(), old.Session, e.Session)
 	}
 }
 
@@ -196,7 +210,8 @@ func (s *lockStep) checkAcquire() {
 		return
 	}
 	if e, _ := s.next.KV.Get(s.cmd.Key, nil); e == nil || e.Session != sess.ID {
-		s.Fail(ruleFreeLock, nil, "session %s fails to acquire the free lock on %s at index %d", sess.ID, s.cmd.Key, s.index())
+		s.Fail(ruleFreeLock, nil, "session %s fails to acquire the free lock on %s at index %d",
+			sess.ID, s.cmd.Key, s.index())
 	}
 }
 
@@ -208,7 +223,9 @@ func (s *lockStep) checkDelays() {
 		}
 		d, _ := s.prev.KV.Delay(t.Key)
 		if s.cmd.Op != kv.OpDelayOver || s.cmd.Key != t.Key || s.cmd.CAS != t.Index {
-			s.Fail(ruleDelayStarts, nil, "the lock-delay on %s from index %d is gone at index %d, but no command ended it", t.Key, raft.Index(t.Index), s.index())
+			s.Fail(ruleDelayStarts, nil,
+				"the lock-delay on %s from index %d is gone at index %d, but no command ended it",
+				t.Key, raft.Index(t.Index), s.index())
 		}
 		s.sessions.checkDelayLength(d, s.index())
 	}

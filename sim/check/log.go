@@ -89,7 +89,8 @@ func (c *logChecker) recordApplied(a Agent, e raft.Entry, v *state.View) {
 	old := (*known)[e.Index-1]
 	if old.Term != e.Term || old.Kind != e.Kind || !bytes.Equal(old.Data, e.Data) {
 		c.Fail(ruleSafety, hostNames(old.appliedBy, a.Host()),
-			"at index %d, %s applied an entry from term %d, but %s applied a different entry from term %d", e.Index, old.appliedBy.Name(), old.Term, a.Host().Name(), e.Term)
+			"at index %d, %s applied an entry from term %d, but %s applied a different entry from term %d",
+			e.Index, old.appliedBy.Name(), old.Term, a.Host().Name(), e.Term)
 	}
 }
 
@@ -149,7 +150,9 @@ func (c *stateHashChecker) compare(a Agent, v *state.View) {
 		return
 	}
 	if old.hash != current.hash {
-		c.Fail(ruleSameState, hostNames(old.host, current.host), "at index %d, the state hash of %s is %x, but that of %s is %x", raft.Index(v.Index), old.host.Name(), old.hash, current.host.Name(), current.hash)
+		c.Fail(ruleSameState, hostNames(old.host, current.host),
+			"at index %d, the state hash of %s is %x, but that of %s is %x",
+			raft.Index(v.Index), old.host.Name(), old.hash, current.host.Name(), current.hash)
 	}
 }
 
@@ -165,7 +168,8 @@ func (c *stateHashChecker) Quiet() {
 		c.compare(a, v)
 		if b := last[id]; b != nil && b.Server().View().Index != v.Index && !c.Early(ruleCatchUp, BoundLeader) {
 			otherIndex := b.Server().View().Index
-			c.Fail(ruleCatchUp, hostNames(b.Host(), a.Host()), "%s is at index %d, but %s is at %d", b.Host().Name(), raft.Index(otherIndex), a.Host().Name(), raft.Index(v.Index))
+			c.Fail(ruleCatchUp, hostNames(b.Host(), a.Host()), "%s is at index %d, but %s is at %d",
+				b.Host().Name(), raft.Index(otherIndex), a.Host().Name(), raft.Index(v.Index))
 		}
 		last[id] = a
 	}

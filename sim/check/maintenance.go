@@ -55,7 +55,10 @@ func (c *maintenanceChecker) Saves(a Agent, t *server.SnapshotTask) {
 func (c *maintenanceChecker) After(a Agent, st *server.Status) {
 	m := c.agents.of(a)
 	if st.Term != m.term || st.Leader != m.leader {
-		*m = maintenanceState{snapshotIndex: m.snapshotIndex, term: st.Term, leader: st.Leader, since: c.Now(), learners: map[raft.NodeID]time.Duration{}}
+		*m = maintenanceState{
+			snapshotIndex: m.snapshotIndex, term: st.Term, leader: st.Leader,
+			since: c.Now(), learners: map[raft.NodeID]time.Duration{},
+		}
 	}
 	if !st.Leading || st.ConfigIndex == m.configIndex {
 		return
@@ -63,8 +66,10 @@ func (c *maintenanceChecker) After(a Agent, st *server.Status) {
 	m.configIndex = st.ConfigIndex
 	for _, p := range st.Config.Voters {
 		since, wasLearner := m.learners[p.ID]
-		if wait := a.Server().View().AutopilotConfig().ServerStabilizationTime; wasLearner && len(st.Config.Voters) > 3 && a.Now()-since < wait {
-			c.Fail(ruleVotersConverge, []string{a.Host().Name(), string(p.ID)}, "%s is promoted to voter after %v, want at least %v", p.ID, a.Now()-since, wait)
+		if wait := a.Server().View().AutopilotConfig().ServerStabilizationTime; wasLearner &&
+			len(st.Config.Voters) > 3 && a.Now()-since < wait {
+			c.Fail(ruleVotersConverge, []string{a.Host().Name(), string(p.ID)},
+				"%s is promoted to voter after %v, want at least %v", p.ID, a.Now()-since, wait)
 		}
 		delete(m.learners, p.ID)
 	}
@@ -84,8 +89,10 @@ func (c *maintenanceChecker) Answered(op *history.Op, a Agent) {
 		return
 	}
 	m := c.agents.of(a)
-	if stableFor := c.Now() - max(m.since, c.Disturbed()); m.leader != "" && stableFor > boundServe && c.Clear() && a.Host().Well(op.Begin) {
-		c.Fail(ruleServes, hostNames(a.Host()), "%v, although %s has been leader for %v without a fault", op, m.leader, stableFor)
+	if stableFor := c.Now() - max(m.since, c.Disturbed()); m.leader != "" && stableFor > boundServe &&
+		c.Clear() && a.Host().Well(op.Begin) {
+		c.Fail(ruleServes, hostNames(a.Host()), "%v, although %s has been leader for %v without a fault",
+			op, m.leader, stableFor)
 	}
 }
 
@@ -96,8 +103,10 @@ func (c *maintenanceChecker) Quiet() {
 		last := max(c.agents.of(a).snapshotIndex, uint64(c.disks.forAgent(a).written.base))
 		// Allow two snapshot intervals, and make no demand while a backup is being
 		// restored.
-		if every := uint64(h.SnapshotEvery()); every > 0 && st.Applied > last+2*every+2 && a.Server().View().Backup == nil && !c.Early(ruleCompacts, BoundLeader) {
-			c.Fail(ruleCompacts, hostNames(h), "%s has applied index %d, but its last snapshot is at %d", h.Name(), raft.Index(st.Applied), raft.Index(last))
+		if every := uint64(h.SnapshotEvery()); every > 0 && st.Applied > last+2*every+2 &&
+			a.Server().View().Backup == nil && !c.Early(ruleCompacts, BoundLeader) {
+			c.Fail(ruleCompacts, hostNames(h), "%s has applied index %d, but its last snapshot is at %d",
+				h.Name(), raft.Index(st.Applied), raft.Index(last))
 		}
 		if st.Leading {
 			c.checkVoters(a, st)
@@ -120,11 +129,13 @@ func (c *maintenanceChecker) checkVoters(leader Agent, st *server.Status) {
 			problem = "is running"
 		case p.Addr != agenttags.ParseAgent(m).Addr.String():
 			problem = "is at " + m.Addr.Addr().String()
-		case !slices.ContainsFunc(first(leader.Server().View().Catalog.Instances(catalog.ServersService, nil)), func(i catalog.Instance) bool { return i.Node.Node == h.Name() }):
+		case !slices.ContainsFunc(first(leader.Server().View().Catalog.Instances(catalog.ServersService, nil)),
+			func(i catalog.Instance) bool { return i.Node.Node == h.Name() }):
 			problem = "is not an instance of the consul service"
 		}
 		if problem != "" && !c.Early(ruleVotersConverge, BoundCatalog) {
-			c.Fail(ruleVotersConverge, hostNames(leader.Host(), h), "%s %s, but the configuration has the %s", h.Name(), problem, st.Config)
+			c.Fail(ruleVotersConverge, hostNames(leader.Host(), h), "%s %s, but the configuration has the %s",
+				h.Name(), problem, st.Config)
 		}
 	}
 }
@@ -137,7 +148,8 @@ func (c *logChecker) checkRemoved(a Agent) {
 	for _, e := range slices.Backward(*c.clusters.of(c.disks.clusterOf(a))) {
 		if config, err := raft.DecodeConfiguration(e.Data); e.Kind == raft.EntryConfig && err == nil {
 			if config.IsVoter(a.Host().ID()) && len(config.Voters) > 1 {
-				c.Fail(ruleVotersConverge, hostNames(a.Host()), "%s is told that it was removed, but the configuration has the %s", a.Host().Name(), config)
+				c.Fail(ruleVotersConverge, hostNames(a.Host()),
+					"%s is told that it was removed, but the configuration has the %s", a.Host().Name(), config)
 			}
 			return
 		}

@@ -44,7 +44,8 @@ func (c *configChecker) After(a Agent, st *server.Status) {
 	// A configuration from a snapshot has the index of the snapshot's last entry, which
 	// can be of any kind.
 	if ok && e.Term != prev.term && e.Kind != raft.EntryConfig || st.ConfigIndex > st.Last {
-		c.Fail(ruleMembers, hostNames(h), "%s uses the configuration from index %d, which is no longer in its log", h.Name(), st.ConfigIndex)
+		c.Fail(ruleMembers, hostNames(h), "%s uses the configuration from index %d, which is no longer in its log",
+			h.Name(), st.ConfigIndex)
 	}
 	if !st.Leading || st.ConfigIndex <= prevIndex || prevIndex == 0 {
 		return
@@ -54,11 +55,13 @@ func (c *configChecker) After(a Agent, st *server.Status) {
 	}
 	if prevIndex > st.Commit {
 		c.Fail(ruleOneChange, hostNames(h),
-			"%s changes the configuration at index %d, but the change at index %d is not committed", h.Name(), st.ConfigIndex, prevIndex)
+			"%s changes the configuration at index %d, but the change at index %d is not committed",
+			h.Name(), st.ConfigIndex, prevIndex)
 	}
 	if e, ok := log.entry(st.Commit); ok && e.Term != st.Term {
 		c.Fail(ruleOneChange, hostNames(h),
-			"%s changes the configuration at index %d before committing an entry in term %d; its commit index is %d, from term %d", h.Name(), st.ConfigIndex, st.Term, st.Commit, e.Term)
+			"%s changes the configuration at index %d before committing an entry in term %d; its commit index is %d, from term %d",
+			h.Name(), st.ConfigIndex, st.Term, st.Commit, e.Term)
 	}
 }
 
@@ -68,7 +71,9 @@ func (c *configChecker) checkReported(a Agent, st *server.Status, e raft.Entry) 
 		return // the configuration comes from a snapshot
 	}
 	if config, err := raft.DecodeConfiguration(e.Data); err != nil || !sameConfig(config, st.Config) {
-		c.Fail(ruleMembers, hostNames(a.Host()), "%s reports that the configuration at index %d has the %s, but its log has the %s", a.Host().Name(), st.ConfigIndex, st.Config, config)
+		c.Fail(ruleMembers, hostNames(a.Host()),
+			"%s reports that the configuration at index %d has the %s, but its log has the %s",
+			a.Host().Name(), st.ConfigIndex, st.Config, config)
 	}
 }
 
@@ -91,7 +96,8 @@ func (c *configChecker) Saves(a Agent, t *server.SnapshotTask) {
 	}
 	if !sameConfig(meta.Config, want) {
 		c.Fail(ruleSnapshotMembers, hostNames(a.Host()),
-			"%s takes a snapshot at index %d with the %s, but the configuration at index %d has the %s", a.Host().Name(), meta.Index, meta.Config, at, want)
+			"%s takes a snapshot at index %d with the %s, but the configuration at index %d has the %s",
+			a.Host().Name(), meta.Index, meta.Config, at, want)
 	}
 }
 
@@ -131,10 +137,12 @@ func (c *clientClusterChecker) Served(client Host, srv Agent) {
 	previous, cluster := c.byClient[client], srv.Server().Status().Cluster
 	switch {
 	case cluster == 0:
-		c.Fail(ruleSameCluster, hostNames(client, srv.Host()), "%s responds to %s, but belongs to no cluster", srv.Host().Name(), client.Name())
+		c.Fail(ruleSameCluster, hostNames(client, srv.Host()), "%s responds to %s, but belongs to no cluster",
+			srv.Host().Name(), client.Name())
 	case previous != 0 && previous != cluster && c.clusterExists(previous):
 		c.Fail(ruleSameCluster, hostNames(client, srv.Host()),
-			"%s of cluster %x responds to %s, which was previously served by cluster %x", srv.Host().Name(), uint64(cluster), client.Name(), uint64(previous))
+			"%s of cluster %x responds to %s, which was previously served by cluster %x",
+			srv.Host().Name(), uint64(cluster), client.Name(), uint64(previous))
 	}
 	if c.byClient == nil {
 		c.byClient = map[Host]raft.ClusterID{}

@@ -43,7 +43,8 @@ func (c *messageChecker) After(a Agent, st *server.Status) {
 	if st.Role == raft.PreCandidate && len(c.disks.forAgent(a).pending) > 0 {
 		*c.heldPreVote.of(a) = st.Term + 1
 	}
-	if current, lastChecked := [2]uint64{uint64(st.Term), uint64(st.ConfigIndex)}, c.lastChecked.of(a); current != *lastChecked {
+	if current, lastChecked := [2]uint64{uint64(st.Term), uint64(st.ConfigIndex)},
+		c.lastChecked.of(a); current != *lastChecked {
 		*lastChecked = current
 		c.Sampled(a)
 	}
@@ -66,12 +67,17 @@ func (c *messageChecker) Writes(a Agent, w raft.Write) {
 	}
 	prev, next := *c.hardStates.of(a), *w.Hard
 	*c.hardStates.of(a) = next
-	voteChanged := next.Term == prev.Term && prev.Vote != "" && next.Vote != prev.Vote && !prev.Newcomer() && !next.Newcomer()
-	if last := c.disks.forAgent(a).written.Last(); prev.Newcomer() && next.Vote == "" && last < (*c.commitAtStart.of(a))[next.Cluster] {
-		c.Fail(ruleOneVote, hostNames(a.Host()), "%s lost its disk and is allowed to vote again, but its log ends at %d and lacks committed entries", a.Host().Name(), last)
+	voteChanged := next.Term == prev.Term && prev.Vote != "" && next.Vote != prev.Vote &&
+		!prev.Newcomer() && !next.Newcomer()
+	if last := c.disks.forAgent(a).written.Last(); prev.Newcomer() && next.Vote == "" &&
+		last < (*c.commitAtStart.of(a))[next.Cluster] {
+		c.Fail(ruleOneVote, hostNames(a.Host()),
+			"%s lost its disk and is allowed to vote again, but its log ends at %d and lacks committed entries", a.Host().Name(), last)
 	}
 	if next.Term < prev.Term || voteChanged {
-		c.Fail(ruleOneVote, hostNames(a.Host()), "%s had term %d and a vote for %q, but writes term %d and a vote for %q", a.Host().Name(), prev.Term, prev.Vote, next.Term, next.Vote)
+		c.Fail(ruleOneVote, hostNames(a.Host()),
+			"%s had term %d and a vote for %q, but writes term %d and a vote for %q",
+			a.Host().Name(), prev.Term, prev.Vote, next.Term, next.Vote)
 	}
 }
 
@@ -86,7 +92,8 @@ func (c *messageChecker) Sends(a Agent, m server.PeerMessage) {
 	}
 	st, disk := a.Server().Status(), c.disks.forAgent(a)
 	if !c.matchesLog(st, disk, m.Body.Raft) {
-		c.Fail(ruleMessagesMatchLog, []string{a.Host().Name(), string(m.To)}, "%s sends %.120s; its log ends at index %d in term %d, and its commit index is %d",
+		c.Fail(ruleMessagesMatchLog, []string{a.Host().Name(), string(m.To)},
+			"%s sends %.120s; its log ends at index %d in term %d, and its commit index is %d",
 			a.Host().Name(), m.Body.Raft, disk.written.Last(), disk.written.lastTerm(), st.Commit)
 	}
 }

@@ -124,7 +124,9 @@ func (c *probeTimingChecker) Gossiped(a Agent, packets []swim.Packet) {
 }
 
 func hasReply(out []sentControl, kind string, req pingID) bool {
-	return slices.ContainsFunc(out, func(s sentControl) bool { return s.Kind == kind && s.To == req.from && s.Seq == req.seq })
+	return slices.ContainsFunc(out, func(s sentControl) bool {
+		return s.Kind == kind && s.To == req.from && s.Seq == req.seq
+	})
 }
 
 // checkResponse checks how an agent responds to a ping, a ping-req or an ack.
@@ -132,22 +134,29 @@ func (c *probeTimingChecker) checkResponse(a Agent, p *probeTiming, received swi
 	self, req := a.Self(), pingID{p.receivedFrom, received.Seq}
 	switch received.Kind {
 	case "ping":
-		if isTarget := string(received.Name) == self.Name; hasReply(out, "ack", req) != isTarget && p.receivedFrom != self.Addr {
-			c.Fail(rulePingResponse, hostNames(a.Host()), "%s receives a ping for %s and responds incorrectly (acked: %v)", self.Name, received.Name, !isTarget)
+		if isTarget := string(received.Name) == self.Name; hasReply(out, "ack", req) != isTarget &&
+			p.receivedFrom != self.Addr {
+			c.Fail(rulePingResponse, hostNames(a.Host()),
+				"%s receives a ping for %s and responds incorrectly (acked: %v)", self.Name, received.Name, !isTarget)
 		}
 	case "ping-req":
-		i := slices.IndexFunc(out, func(s sentControl) bool { return s.Kind == "ping" && string(s.Name) == string(received.Name) })
+		i := slices.IndexFunc(out, func(s sentControl) bool {
+			return s.Kind == "ping" && string(s.Name) == string(received.Name)
+		})
 		if i >= 0 {
 			// The nack is due after four fifths of the probe timeout.
 			timeout := min(a.Gossip().ProbeTimeout, a.Gossip().ProbeInterval-a.Gossip().ProbeTimeout)
 			p.relays = append(p.relays, relay{out[i].Seq, req, a.Now() + timeout*4/5})
 		} else if a.GossipStats().Dropped.Full == 0 {
-			c.Fail(rulePingResponse, hostNames(a.Host()), "%s receives a ping-req for %s, but sends no ping", self.Name, received.Name)
+			c.Fail(rulePingResponse, hostNames(a.Host()), "%s receives a ping-req for %s, but sends no ping",
+				self.Name, received.Name)
 		}
 	case "ack":
 		if i := slices.IndexFunc(p.relays, func(r relay) bool { return r.seq == received.Seq }); i >= 0 {
 			if !hasReply(out, "ack", p.relays[i].request) {
-				c.Fail(rulePingResponse, hostNames(a.Host()), "%s receives the ack that %v requested, but does not forward it", self.Name, p.relays[i].request.from)
+				c.Fail(rulePingResponse, hostNames(a.Host()),
+					"%s receives the ack that %v requested, but does not forward it",
+					self.Name, p.relays[i].request.from)
 			}
 			p.relays = slices.Delete(p.relays, i, i+1)
 		}
@@ -159,7 +168,8 @@ func (c *probeTimingChecker) checkNacks(a Agent, p *probeTiming, out []sentContr
 	p.relays = slices.DeleteFunc(p.relays, func(r relay) bool {
 		due := r.nackAt <= a.Now()
 		if due && !hasReply(out, "nack", r.request) {
-			c.Fail(rulePingResponse, hostNames(a.Host()), "%s has no ack to forward to %v, but sends no nack", a.Host().Name(), r.request.from)
+			c.Fail(rulePingResponse, hostNames(a.Host()), "%s has no ack to forward to %v, but sends no nack",
+				a.Host().Name(), r.request.from)
 		}
 		return due
 	})
@@ -177,24 +187,29 @@ func (c *probeTimingChecker) checkProbe(a Agent, p *probeTiming, out []sentContr
 		}
 	}
 	if (stats.Probes.Streams > prev.Probes.Streams) != timedOut {
-		c.Fail(rulePeriod, hostNames(a.Host()), "%s sent a stream ping: %v, but its probe has just timed out: %v", name, !timedOut, timedOut)
+		c.Fail(rulePeriod, hostNames(a.Host()), "%s sent a stream ping: %v, but its probe has just timed out: %v",
+			name, !timedOut, timedOut)
 	}
 	shouldFail := len(p.unacked) > 0 && a.Now() >= p.periodEnd
 	if (stats.Probes.Failed > prev.Probes.Failed) != shouldFail {
-		c.Fail(rulePeriod, hostNames(a.Host()), "the probe by %s failed: %v, but its period ends at %v and the time is %v", name, !shouldFail, p.periodEnd, a.Now())
+		c.Fail(rulePeriod, hostNames(a.Host()),
+			"the probe by %s failed: %v, but its period ends at %v and the time is %v",
+			name, !shouldFail, p.periodEnd, a.Now())
 	}
 	if shouldFail {
 		for _, ping := range p.unacked {
 			target := string(ping.Name)
 			p.recordAccusation(a, target)
 			if m, known := a.Member(target); known && m.State == swim.Alive {
-				c.Fail(rulePeriod, []string{name, target}, "%s has no ack from %s, but does not suspect it", name, target)
+				c.Fail(rulePeriod, []string{name, target}, "%s has no ack from %s, but does not suspect it",
+					name, target)
 			}
 		}
 		p.unacked = nil
 	}
 	if started := stats.Probes.Sent > prev.Probes.Sent; started && a.Now() < p.periodEnd {
-		c.Fail(rulePeriod, hostNames(a.Host()), "%s starts a probe %v before its period ends", name, p.periodEnd-a.Now())
+		c.Fail(rulePeriod, hostNames(a.Host()), "%s starts a probe %v before its period ends",
+			name, p.periodEnd-a.Now())
 	} else if started {
 		c.startProbe(a, p, out)
 	} else if a.Now() >= p.periodEnd && p.periodEnd > 0 && a.LiveMembers() > 1 {
@@ -214,8 +229,11 @@ func (c *probeTimingChecker) startProbe(a Agent, p *probeTiming, out []sentContr
 			continue
 		}
 		p.unacked = append(p.unacked, swim.Statement{Name: slices.Clone(s.Name), Seq: s.Seq})
-		if m, _ := a.Member(string(s.Name)); s.To != m.Addr || m.State == swim.Suspect && !containsUpdate(s.Data, swim.Suspect, m.Name) {
-			c.Fail(rulePeriod, []string{a.Host().Name(), m.Name}, "%s lists %+v, but its ping to %v has the wrong address or lacks the suspicion", a.Host().Name(), m, s.To)
+		if m, _ := a.Member(string(s.Name)); s.To != m.Addr ||
+			m.State == swim.Suspect && !containsUpdate(s.Data, swim.Suspect, m.Name) {
+			c.Fail(rulePeriod, []string{a.Host().Name(), m.Name},
+				"%s lists %+v, but its ping to %v has the wrong address or lacks the suspicion",
+				a.Host().Name(), m, s.To)
 		}
 	}
 }
@@ -244,7 +262,9 @@ func (c *probeTimingChecker) checkHelpers(a Agent, p *probeTiming, ping swim.Sta
 		}
 	}
 	if want := min(eligible, a.Gossip().IndirectChecks); chosen != want || len(helpers) != want {
-		c.Fail(rulePeriod, []string{a.Host().Name(), target}, "%s has no ack from %s and sends ping-reqs to %v; %d members are eligible", a.Host().Name(), target, helpers, eligible)
+		c.Fail(rulePeriod, []string{a.Host().Name(), target},
+			"%s has no ack from %s and sends ping-reqs to %v; %d members are eligible",
+			a.Host().Name(), target, helpers, eligible)
 	}
 }
 
@@ -256,7 +276,8 @@ func (c *probeTimingChecker) traced(a Agent, e *swim.TraceEvent) {
 	switch e.Step {
 	case swim.StepSuspected:
 		if h := hostNamed(c, m.Name); timer != nil && timer.incarnation == m.Incarnation && string(h.ID()) == m.Name {
-			c.Fail(ruleTimeToRefute, hostNames(a.Host(), h), "%s starts a second suspicion of %s at incarnation %d", a.Host().Name(), m.Name, m.Incarnation)
+			c.Fail(ruleTimeToRefute, hostNames(a.Host(), h), "%s starts a second suspicion of %s at incarnation %d",
+				a.Host().Name(), m.Name, m.Incarnation)
 		}
 		if p.suspicions == nil {
 			p.suspicions = map[string]*suspicionTimer{}
@@ -281,7 +302,8 @@ func (c *probeTimingChecker) News(a Agent, subject Host, e swim.Event) {
 // has declared the suspect dead, the timeout drops to nine tenths of the minimum.
 func (c *probeTimingChecker) checkTimeout(a Agent, timer *suspicionTimer, e *swim.TraceEvent) {
 	cfg := a.Gossip()
-	minTimeout := time.Duration(float64(cfg.SuspicionMult) * max(1, math.Log10(float64(timer.liveMembers))) * float64(cfg.ProbeInterval))
+	minTimeout := time.Duration(float64(cfg.SuspicionMult) * max(1,
+		math.Log10(float64(timer.liveMembers))) * float64(cfg.ProbeInterval))
 	timeout := minTimeout
 	if timer.liveMembers >= 5 { // smaller pools have too few members to confirm
 		accusers := len(slices.DeleteFunc(slices.Clone(e.Accusers[:]), func(name string) bool { return name == "" }))
@@ -294,11 +316,14 @@ func (c *probeTimingChecker) checkTimeout(a Agent, timer *suspicionTimer, e *swi
 	probing := slices.ContainsFunc(p.unacked, func(ping swim.Statement) bool { return string(ping.Name) == e.Member })
 	// A late accusation ends the suspicion immediately, or after a final warning to the
 	// suspect.
-	late := elapsed > max(timeout, timer.accusedAt-timer.startedAt+cfg.ProbeTimeout)+10*time.Millisecond && !probing && a.Host().Well(timer.startedAtWorld)
+	late := elapsed > max(timeout, timer.accusedAt-timer.startedAt+cfg.ProbeTimeout)+10*time.Millisecond &&
+		!probing && a.Host().Well(timer.startedAtWorld)
 	if dead, ok := p.declaredDead[e.Member]; ok && dead >= timer.incarnation {
 		timeout = minTimeout * 9 / 10
 	}
 	if elapsed < timeout-time.Millisecond || late {
-		c.Fail(ruleTimeToRefute, []string{a.Host().Name(), e.Member}, "%s reports: %s; with %d live members the timeout should be %v", a.Host().Name(), e.What, timer.liveMembers, timeout)
+		c.Fail(ruleTimeToRefute, []string{a.Host().Name(), e.Member},
+			"%s reports: %s; with %d live members the timeout should be %v",
+			a.Host().Name(), e.What, timer.liveMembers, timeout)
 	}
 }

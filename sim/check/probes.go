@@ -137,7 +137,8 @@ func (c *probeChecker) checkReplies(a Agent, d *detectorState, packets []swim.Pa
 	for _, p := range packets {
 		for s := range swim.Inspect(p.Data) {
 			if (s.Kind == "ack" || s.Kind == "nack") && !slices.Contains(d.requests[:], pingID{p.To, s.Seq}) {
-				c.Fail(ruleSequenceNumber, hostNames(a.Host()), "%s sends %v an unsolicited %s with sequence number %d", a.Host().Name(), p.To, s.Kind, s.Seq)
+				c.Fail(ruleSequenceNumber, hostNames(a.Host()), "%s sends %v an unsolicited %s with sequence number %d",
+					a.Host().Name(), p.To, s.Kind, s.Seq)
 			}
 			break
 		}
@@ -192,7 +193,8 @@ func (c *probeChecker) checkRoundRobin(a Agent, d *detectorState, target string)
 			d.periodsSinceProbe[i] = 0
 		}
 		if n := len(hosts) - 1; d.periodsSinceProbe[i] > 2*n-1 {
-			c.Fail(ruleRoundRobin, hostNames(a.Host(), h), "%s has not probed %s for %d periods", a.Host().Name(), h.Name(), d.periodsSinceProbe[i])
+			c.Fail(ruleRoundRobin, hostNames(a.Host(), h), "%s has not probed %s for %d periods",
+				a.Host().Name(), h.Name(), d.periodsSinceProbe[i])
 		}
 		c.checkSuspicion(a, &d.suspects[i], h, m)
 	}
@@ -214,7 +216,8 @@ func (c *probeChecker) checkSuspicion(a Agent, s *suspicion, h Host, m swim.Memb
 		return
 	}
 	if now-s.since > maxSuspicionTimeout(len(c.Hosts())) {
-		c.Fail(ruleSuspicion, hostNames(a.Host(), h), "%s has suspected %s at incarnation %d for %v", a.Host().Name(), h.Name(), m.Incarnation, now-s.since)
+		c.Fail(ruleSuspicion, hostNames(a.Host(), h), "%s has suspected %s at incarnation %d for %v",
+			a.Host().Name(), h.Name(), m.Incarnation, now-s.since)
 	}
 }
 

@@ -91,7 +91,9 @@ func (c *orderChecker) checkWrite(op *history.Op) {
 	}
 	for _, f := range op.Floor {
 		if op.Index <= f.Index {
-			c.Fail(ruleWritesOrder, []string{op.Via}, "%v, but the key was already at index %d when the write started at %.6fs", op, f.Index, op.Begin.Seconds())
+			c.Fail(ruleWritesOrder, []string{op.Via},
+				"%v, but the key was already at index %d when the write started at %.6fs",
+				op, f.Index, op.Begin.Seconds())
 		}
 	}
 	if op.RevealsIndex() {
@@ -103,7 +105,9 @@ func (c *orderChecker) checkWrite(op *history.Op) {
 func (c *orderChecker) checkRead(op *history.Op) {
 	for _, f := range op.Floor {
 		if index := op.IndexOf(f.Key); index < f.Index {
-			c.Fail(ruleReadsOrder, []string{op.Via}, "%v, but %s was already at index %d when the read started at %.6fs", op, f.Key, f.Index, op.Begin.Seconds())
+			c.Fail(ruleReadsOrder, []string{op.Via},
+				"%v, but %s was already at index %d when the read started at %.6fs",
+				op, f.Key, f.Index, op.Begin.Seconds())
 		}
 	}
 	group := c.floorsOf(op.Group)
@@ -147,7 +151,9 @@ func (c *listChecker) Answered(op *history.Op, a Agent) {
 		}
 	}
 	if from >= before {
-		c.Fail(ruleListSnapshot, []string{op.Via}, "%v: that version of %s starts at index %d, but that version of %s ends at %d", op, newest, from, oldest, before)
+		c.Fail(ruleListSnapshot, []string{op.Via},
+			"%v: that version of %s starts at index %d, but that version of %s ends at %d",
+			op, newest, from, oldest, before)
 	}
 	for i, f := range op.Found {
 		if !strings.HasPrefix(f.Key, op.Key) || i > 0 && op.Found[i-1].Key >= f.Key {

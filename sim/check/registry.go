@@ -121,7 +121,8 @@ func (c *registryChecker) Changed(a Agent) {
 	r, exists := c.stateFor(a), map[string]bool{}
 	checkSynced := func(key, text string) {
 		if r.inCatalog[key] != text {
-			c.Fail(ruleInSync, hostNames(a.Host()), "%s considers %s synced, but the catalog reported: %s", a.Host().Name(), text, r.inCatalog[key])
+			c.Fail(ruleInSync, hostNames(a.Host()), "%s considers %s synced, but the catalog reported: %s",
+				a.Host().Name(), text, r.inCatalog[key])
 		}
 	}
 	for _, s := range a.Services() {
@@ -135,7 +136,8 @@ func (c *registryChecker) Changed(a Agent) {
 			checkSynced("check "+id, describeCheck(&chk.Check))
 		}
 		if serviceID := chk.Definition.ServiceID; serviceID != "" && !exists["service "+serviceID] {
-			c.Fail(ruleRegistered, hostNames(a.Host()), "%s has check %s, but not its service %s", a.Host().Name(), id, serviceID)
+			c.Fail(ruleRegistered, hostNames(a.Host()), "%s has check %s, but not its service %s",
+				a.Host().Name(), id, serviceID)
 		}
 		if res := r.checks[id]; res != nil && res.status != "" {
 			c.checkStatus(a, res, chk)
@@ -155,13 +157,15 @@ func (c *registryChecker) checkStatus(a Agent, r *checkResults, chk localcatalog
 	overdue := func(deadline time.Duration) bool { // requires a healthy host, because a pause extends deadlines
 		// The host must have been healthy since before the deadline was set. The factor
 		// 9/8 converts from the agent's clock, which may be slow.
-		return a.Now() > deadline+time.Second && h.Well(c.Now()-(a.Now()-r.updatedAt)*9/8-ttl-chk.Definition.Policy.DeregisterAfter)
+		return a.Now() > deadline+time.Second &&
+			h.Well(c.Now()-(a.Now()-r.updatedAt)*9/8-ttl-chk.Definition.Policy.DeregisterAfter)
 	}
 	if ttl > 0 && (a.Now() >= r.updatedAt+ttl && chk.Check.Status == catalog.Critical || overdue(r.updatedAt+ttl)) {
 		r.status = catalog.Critical
 	}
 	if chk.Check.Status != r.status {
-		c.Fail(ruleResults, hostNames(h), "%s is %s, want %s based on its results; the last result arrived %v ago", chk.Definition.ID, chk.Check.Status, r.status, a.Now()-r.updatedAt)
+		c.Fail(ruleResults, hostNames(h), "%s is %s, want %s based on its results; the last result arrived %v ago",
+			chk.Definition.ID, chk.Check.Status, r.status, a.Now()-r.updatedAt)
 	}
 	switch deregisterAfter := chk.Definition.Policy.DeregisterAfter; {
 	case r.status != catalog.Critical:
@@ -169,7 +173,8 @@ func (c *registryChecker) checkStatus(a Agent, r *checkResults, chk localcatalog
 	case r.criticalSince == 0:
 		r.criticalSince = a.Now()
 	case deregisterAfter > 0 && overdue(r.criticalSince+deregisterAfter):
-		c.Fail(ruleResults, hostNames(h), "%s has been critical for %v, but its service is still registered", chk.Definition.ID, a.Now()-r.criticalSince)
+		c.Fail(ruleResults, hostNames(h), "%s has been critical for %v, but its service is still registered",
+			chk.Definition.ID, a.Now()-r.criticalSince)
 	}
 }
 

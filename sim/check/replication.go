@@ -30,7 +30,8 @@ func (c *truncationChecker) Writes(a Agent, w raft.Write) {
 	first, log := w.Entries[0], &c.disks.forAgent(a).written
 	if old, ok := log.entry(first.Index); ok && old.Term == first.Term {
 		c.Fail(ruleOverwrite, hostNames(a.Host()),
-			"%s overwrites its log from index %d, although it has the same entry from term %d there, followed by %d more", a.Host().Name(), first.Index, old.Term, log.Last()-first.Index)
+			"%s overwrites its log from index %d, although it has the same entry from term %d there, followed by %d more",
+			a.Host().Name(), first.Index, old.Term, log.Last()-first.Index)
 	}
 }
 
@@ -69,6 +70,7 @@ func (c *transferChecker) Sends(a Agent, m server.PeerMessage) {
 	last, ok := c.disks.forAgent(a).written.entry(*c.lastIndex.of(a))
 	if target := c.disks.forHost(h); ok && target != nil && !target.durable.contains(last) {
 		c.Fail(ruleTransfer, hostNames(a.Host(), h),
-			"%s has entries up to %d and tells %s to campaign, which has entries only up to %d", a.Host().Name(), last.Index, h.Name(), target.durable.Last())
+			"%s has entries up to %d and tells %s to campaign, which has entries only up to %d",
+			a.Host().Name(), last.Index, h.Name(), target.durable.Last())
 	}
 }

@@ -42,6 +42,7 @@ func (c *responseChecker) Ticked(a Agent, now time.Duration) {
 	}
 	*pending = slices.Delete(*pending, 0, oldest)
 	if first := (*pending)[0]; now >= first.at+server.DefaultHoldTimeout {
-		c.Fail(RuleOneAnswer, hostNames(a.Host()), "request %d was submitted %v ago and is past its deadline", first.id, now-first.at)
+		c.Fail(RuleOneAnswer, hostNames(a.Host()), "request %d was submitted %v ago and is past its deadline",
+			first.id, now-first.at)
 	}
 }

@@ -53,15 +53,19 @@ func (c *serviceChecker) checkAgent(a Agent) {
 	h, checks, agentServices := a.Host(), a.Checks(), a.Services()
 	for _, i := range h.Instances() {
 		id := i.Definition.Spec.ID
-		found := slices.ContainsFunc(agentServices, func(s localcatalog.ServiceState) bool { return s.Service.ID == id })
+		found := slices.ContainsFunc(agentServices, func(s localcatalog.ServiceState) bool {
+			return s.Service.ID == id
+		})
 		if found != (i.Registered > 0) {
-			c.Fail(ruleRegistered, hostNames(h), "%s should be registered: %v, but the agent has it: %v", id, i.Registered > 0, found)
+			c.Fail(ruleRegistered, hostNames(h), "%s should be registered: %v, but the agent has it: %v",
+				id, i.Registered > 0, found)
 			return
 		}
 		if chk := i.healthCheck(); chk != nil && found {
 			n := slices.IndexFunc(checks, func(s localcatalog.CheckState) bool { return s.Definition.ID == chk.ID })
 			if n < 0 || checks[n].Check.Status != i.wantStatus() && !c.Early(ruleStatus, boundStatus(chk)) {
-				c.Fail(ruleStatus, hostNames(h), "%s is %s, but the agent has %v", id, i.wantStatus(), describeChecks(checks))
+				c.Fail(ruleStatus, hostNames(h), "%s is %s, but the agent has %v",
+					id, i.wantStatus(), describeChecks(checks))
 				return
 			}
 		}
@@ -74,15 +78,21 @@ func (c *serviceChecker) checkCatalog(leader, a Agent) {
 	h := a.Host()
 	got, want := describeCatalog(leader.Server().View().Catalog, h.Name()), describeAgent(a)
 	if !slices.Equal(got, want) && !c.Early(ruleCatalogMatchesAgent, BoundCatalog) {
-		c.Fail(ruleCatalogMatchesAgent, hostNames(h, leader.Host()), "the agent has %s, but the catalog has %s", formatList(want), formatList(got))
+		c.Fail(ruleCatalogMatchesAgent, hostNames(h, leader.Host()), "the agent has %s, but the catalog has %s",
+			formatList(want), formatList(got))
 	}
 	nodes := leader.Server().View().Catalog
-	if n, _ := nodes.Node(h.Name(), nil); n != nil && (n.ID != a.Self().ID || n.Address != a.Self().Addr.Addr().String()) && !c.Early(ruleCatalogMatchesAgent, BoundCatalog) {
-		c.Fail(ruleCatalogMatchesAgent, hostNames(h, leader.Host()), "the agent is %s at %v, but the catalog has %s at %s", a.Self().ID, a.Self().Addr, n.ID, n.Address)
+	if n, _ := nodes.Node(h.Name(), nil); n != nil && (n.ID != a.Self().ID ||
+		n.Address != a.Self().Addr.Addr().String()) && !c.Early(ruleCatalogMatchesAgent, BoundCatalog) {
+		c.Fail(ruleCatalogMatchesAgent, hostNames(h, leader.Host()),
+			"the agent is %s at %v, but the catalog has %s at %s", a.Self().ID, a.Self().Addr, n.ID, n.Address)
 	}
 	for _, chk := range a.Checks() {
-		if inCatalog := nodes.Check(h.Name(), chk.Check.CheckID); inCatalog != nil && inCatalog.Output != chk.Check.Output && !c.Early(ruleCatalogMatchesAgent, BoundCatalog) {
-			c.Fail(ruleCatalogMatchesAgent, hostNames(h, leader.Host()), "the output of %s is %q in the agent, but %q in the catalog", inCatalog.CheckID, chk.Check.Output, inCatalog.Output)
+		if inCatalog := nodes.Check(h.Name(), chk.Check.CheckID); inCatalog != nil &&
+			inCatalog.Output != chk.Check.Output && !c.Early(ruleCatalogMatchesAgent, BoundCatalog) {
+			c.Fail(ruleCatalogMatchesAgent, hostNames(h, leader.Host()),
+				"the output of %s is %q in the agent, but %q in the catalog",
+				inCatalog.CheckID, chk.Check.Output, inCatalog.Output)
 		}
 	}
 }
@@ -108,7 +118,9 @@ func (c *serviceChecker) Reloads(a Agent, services int) func() {
 	before, _ := split()
 	return func() {
 		if after, fromFiles := split(); !slices.Equal(before, after) || fromFiles != services {
-			c.Fail(ruleRegistered, hostNames(a.Host()), "had %v from the API; after reloading %d services it has %v from the API and %d from files", before, services, after, fromFiles)
+			c.Fail(ruleRegistered, hostNames(a.Host()),
+				"had %v from the API; after reloading %d services it has %v from the API and %d from files",
+				before, services, after, fromFiles)
 		}
 	}
 }
@@ -127,7 +139,8 @@ func (c *serviceChecker) Calls(a Agent, call localcatalog.Call) {
 	for _, i := range a.Host().Instances() {
 		if i.Definition.Spec.ID == d.ServiceID && i.Registered > 0 {
 			c.Fail(ruleDeregisters, hostNames(a.Host()),
-				"deregisters %s, which has been registered since %.6fs and %s since %.6fs", d.ServiceID, i.Registered.Seconds(), i.wantStatus(), i.Since.Seconds())
+				"deregisters %s, which has been registered since %.6fs and %s since %.6fs",
+				d.ServiceID, i.Registered.Seconds(), i.wantStatus(), i.Since.Seconds())
 		}
 	}
 }
@@ -142,7 +155,8 @@ func (c *serviceChecker) Called(a Agent, call localcatalog.Call, err error) {
 	if err != nil {
 		a.Later(boundRetry, func() {
 			if *c.calls.of(a) == calls && !h.Leaving() {
-				c.Fail(ruleSyncRetry, hostNames(h), "%s has not called the servers since its write failed %v ago: %v", h.Name(), boundRetry, err)
+				c.Fail(ruleSyncRetry, hostNames(h), "%s has not called the servers since its write failed %v ago: %v",
+					h.Name(), boundRetry, err)
 			}
 		})
 	}
@@ -183,8 +197,10 @@ func describeService(s *catalog.Service) string {
 	if s.Address != "" {
 		text += ", at " + s.Address
 	}
-	if len(s.Meta)+len(s.TaggedAddresses) > 0 || s.Kind != "" || s.EnableTagOverride || s.Weights != (catalog.Weights{Passing: 1, Warning: 1}) {
-		text += fmt.Sprintf(", kind %q, %v, %v, weights %v, tag override %v", s.Kind, s.Meta, s.TaggedAddresses, s.Weights, s.EnableTagOverride)
+	if len(s.Meta)+len(s.TaggedAddresses) > 0 || s.Kind != "" || s.EnableTagOverride ||
+		s.Weights != (catalog.Weights{Passing: 1, Warning: 1}) {
+		text += fmt.Sprintf(", kind %q, %v, %v, weights %v, tag override %v",
+			s.Kind, s.Meta, s.TaggedAddresses, s.Weights, s.EnableTagOverride)
 	}
 	return text + ")"
 }
@@ -192,7 +208,8 @@ func describeService(s *catalog.Service) string {
 // describeCheck formats all fields of a check that the agent controls, except the
 // output, which may be synced late.
 func describeCheck(c *catalog.Check) string {
-	return fmt.Sprintf("check %s of %q: %s (%s)", c.CheckID, c.ServiceID, c.Status, strings.Join([]string{c.Name, c.Type, c.Interval, c.Timeout, c.Notes}, "|"))
+	return fmt.Sprintf("check %s of %q: %s (%s)",
+		c.CheckID, c.ServiceID, c.Status, strings.Join([]string{c.Name, c.Type, c.Interval, c.Timeout, c.Notes}, "|"))
 }
 
 func describeChecks(cs []localcatalog.CheckState) (descs []string) {

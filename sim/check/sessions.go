@@ -43,8 +43,9 @@ type sessionChecker struct {
 func newSessions(w World, d *diskChecker) *sessionChecker {
 	return &sessionChecker{
 		World: w, disks: d, destroyed: map[string]bool{}, invalidated: map[string]bool{},
-		renewedAt: map[string]time.Duration{}, attemptedAt: map[string]time.Duration{}, delayStartedAt: map[string]time.Duration{},
-		deletedIndex: map[string]uint64{}, lastHolder: map[string]*kv.Session{},
+		renewedAt: map[string]time.Duration{}, attemptedAt: map[string]time.Duration{},
+		delayStartedAt: map[string]time.Duration{},
+		deletedIndex:   map[string]uint64{}, lastHolder: map[string]*kv.Session{},
 	}
 }
 
@@ -100,11 +101,13 @@ func (c *sessionChecker) checkExpiry(t *leaderTenure, sess *kv.Session, cmd kv.C
 	}
 	since, ok := c.renewedAt[sess.ID]
 	if lived := c.Now() - since; ok && lived < sess.TTL {
-		c.Fail(ruleTTL, nil, "session %s with a TTL of %v expired at index %d, only %v after a client started renewing it", sess.ID, sess.TTL, index, lived)
+		c.Fail(ruleTTL, nil, "session %s with a TTL of %v expired at index %d, only %v after a client started renewing it",
+			sess.ID, sess.TTL, index, lived)
 	}
 	timerStart, stableLeader := max(c.attemptedAt[sess.ID], c.Disturbed(), t.since), c.Now()-t.lastSeen < maxLeaseGap
 	if elapsed := c.Now() - timerStart; ok && stableLeader && elapsed > 2*sess.TTL+boundExpiry {
-		c.Fail(ruleTwiceTTL, nil, "session %s with a TTL of %v expired at index %d, %v after the last renewal, with no leader change", sess.ID, sess.TTL, index, elapsed)
+		c.Fail(ruleTwiceTTL, nil, "session %s with a TTL of %v expired at index %d, %v after the last renewal, with no leader change",
+			sess.ID, sess.TTL, index, elapsed)
 	}
 }
 
@@ -120,7 +123,8 @@ const (
 func (c *sessionChecker) checkDelayLength(d kv.Delay, index raft.Index) {
 	elapsed := c.Now() - c.delayStartedAt[d.Key]
 	if elapsed < d.For-d.For/driftDivisor-maxClockJump {
-		c.Fail(ruleDelay, nil, "the lock-delay on %s lasted %v, want %v (index %d to %d)", d.Key, elapsed, d.For, raft.Index(d.Index), index)
+		c.Fail(ruleDelay, nil, "the lock-delay on %s lasted %v, want %v (index %d to %d)",
+			d.Key, elapsed, d.For, raft.Index(d.Index), index)
 	}
 }
 
@@ -141,7 +145,8 @@ func (c *sessionChecker) checkNewHolder(e *kv.Entry) {
 	}
 	since, ok := c.renewedAt[prevHolder.ID]
 	if elapsed := c.Now() - since; ok && elapsed < validFor-validFor/driftDivisor-maxClockJump {
-		c.Fail(ruleLeaseOverlap, nil, "session %s acquires the lock on %s only %v after the last renewal of session %s, whose holder relies on it for %v", e.Session, e.Key, elapsed, prevHolder.ID, validFor)
+		c.Fail(ruleLeaseOverlap, nil, "session %s acquires the lock on %s only %v after the last renewal of session %s, whose holder relies on it for %v",
+			e.Session, e.Key, elapsed, prevHolder.ID, validFor)
 	}
 }
 
@@ -165,9 +170,11 @@ func (c *sessionChecker) Holds(via string, granted Holding, resp any, others []H
 		if other.Key != granted.Key || !other.Trusts || c.invalidated[other.Session] {
 			continue
 		}
-		superseded := granted.Index < other.Index && !granted.Trusts || c.deletedIndex[other.Key] > min(granted.Index, other.Index)
+		superseded := granted.Index < other.Index && !granted.Trusts ||
+			c.deletedIndex[other.Key] > min(granted.Index, other.Index)
 		if !superseded {
-			c.Fail(ruleHeldLock, []string{via}, "%v: but %s holds it with session %s, which it started renewing %v ago", resp, other.Client, other.Session, c.Now()-other.Since)
+			c.Fail(ruleHeldLock, []string{via}, "%v: but %s holds it with session %s, which it started renewing %v ago",
+				resp, other.Client, other.Session, c.Now()-other.Since)
 		}
 	}
 }
@@ -182,9 +189,12 @@ func (c *sessionChecker) Quiet() {
 		for _, t := range a.Server().View().KV.Timers() {
 			switch {
 			case t.Session != "" && !c.Early(ruleTwiceTTL, 2*t.After):
-				c.Fail(ruleTwiceTTL, hostNames(a.Host()), "session %s with a TTL of %v has not expired", t.Session, t.After)
+				c.Fail(ruleTwiceTTL, hostNames(a.Host()), "session %s with a TTL of %v has not expired",
+					t.Session, t.After)
 			case t.Session == "" && !c.Early(ruleDelayEnds, t.After+BoundLeader):
-				c.Fail(ruleDelayEnds, hostNames(a.Host()), "the lock-delay on %s from index %d has not expired; its duration is %v", t.Key, raft.Index(t.Index), t.After)
+				c.Fail(ruleDelayEnds, hostNames(a.Host()),
+					"the lock-delay on %s from index %d has not expired; its duration is %v",
+					t.Key, raft.Index(t.Index), t.After)
 			}
 		}
 	}

@@ -88,7 +88,8 @@ func (c *staleReadChecker) Answered(op *history.Op, a Agent) {
 func (c *staleReadChecker) checkRead(op *history.Op, a Agent, f *followerState) {
 	sinceContact := c.sinceLeaderContact(a, f)
 	if op.Known && sinceContact-sinceContact/8-time.Millisecond > op.Age { // the server's clock may be slow
-		c.Fail(ruleAge, []string{op.Via}, "%v: reports a staleness of %v, but last heard from the leader %v ago", op, op.Age, sinceContact)
+		c.Fail(ruleAge, []string{op.Via}, "%v: reports a staleness of %v, but last heard from the leader %v ago",
+			op, op.Age, sinceContact)
 	}
 	connected := op.Known && c.Now()-f.leaderlessAt > maxFollowerLag
 	for _, t := range c.writes.versionsOf(a).readBy(op) {
@@ -99,10 +100,12 @@ func (c *staleReadChecker) checkRead(op *history.Op, a Agent, f *followerState) 
 			c.Fail(ruleKeepsUp, []string{op.Via}, "%v, but %s was changed at index %d, %v ago", op, t.key, v.index, lag)
 		}
 		if ok && lag-lag/8-maxFollowerLag > op.Age {
-			c.Fail(ruleAge, []string{op.Via}, "%v: reports a staleness of %v, but %s was changed at index %d, %v ago", op, op.Age, t.key, v.index, lag)
+			c.Fail(ruleAge, []string{op.Via}, "%v: reports a staleness of %v, but %s was changed at index %d, %v ago",
+				op, op.Age, t.key, v.index, lag)
 		}
 		if before := f.returned[t.key]; index < before {
-			c.Fail(ruleMonotonicReads, []string{op.Via}, "%v, but the server previously returned index %d for %s", op, before, t.key)
+			c.Fail(ruleMonotonicReads, []string{op.Via}, "%v, but the server previously returned index %d for %s",
+				op, before, t.key)
 		}
 	}
 }

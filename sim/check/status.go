@@ -30,10 +30,12 @@ func (c *statusChecker) Sampled(a Agent) {
 	}
 	st, v := a.Server().Status(), a.Server().View()
 	if st.Applied != v.Index {
-		c.Fail(ruleReport, hostNames(a.Host()), "its status has applied index %d, but its state is at %d", st.Applied, v.Index)
+		c.Fail(ruleReport, hostNames(a.Host()), "its status has applied index %d, but its state is at %d",
+			st.Applied, v.Index)
 	}
 	if reported := liveNames(st.Members); !slices.Equal(reported, live) && !a.Host().Leaving() {
-		c.Fail(ruleReport, hostNames(a.Host()), "its status lists the live members %v, but gossip lists %v", reported, live)
+		c.Fail(ruleReport, hostNames(a.Host()), "its status lists the live members %v, but gossip lists %v",
+			reported, live)
 	}
 }
 

@@ -82,7 +82,11 @@ func (c *storeChecker) Committed(a Agent, _ raft.Entry, _ *state.View) {
 // the violated invariant is contentRule.
 func (c *storeChecker) report(contentRule *Rule, hosts []string, index raft.Index, p *model.Problem) {
 	if p != nil {
-		rule := [...]*Rule{model.WrongOutcome: contentRule, model.WrongAnswer: contentRule, model.WrongIndex: ruleIndexMonotonic, model.NotWoken: ruleWatchSeesChange, model.SpuriousWakeup: ruleNoSpuriousWake, model.WrongHistory: ruleHistory}[p.Kind]
+		rule := [...]*Rule{
+			model.WrongOutcome: contentRule, model.WrongAnswer: contentRule, model.WrongIndex: ruleIndexMonotonic,
+			model.NotWoken: ruleWatchSeesChange, model.SpuriousWakeup: ruleNoSpuriousWake,
+			model.WrongHistory: ruleHistory,
+		}[p.Kind]
 		c.Fail(rule, hosts, "at index %d: %s", index, p.Text)
 	}
 }
@@ -146,7 +150,8 @@ func (c *storeChecker) Result(a Agent, command []byte, got state.Result) {
 		logged, _, _ := state.Unstamp(log[i-1].Data)
 		sameEntry := want.Index == got.Index && bytes.Equal(logged, command)
 		if sameEntry && (want.OK != got.OK || want.Err != got.Err || !bytes.Equal(want.Data, got.Data)) {
-			c.Fail(ruleMatchesReplay, hostNames(a.Host()), "entry %d has the result %+v, but its client received %+v", raft.Index(i), model.OutcomeOf(want), model.OutcomeOf(got))
+			c.Fail(ruleMatchesReplay, hostNames(a.Host()), "entry %d has the result %+v, but its client received %+v",
+				raft.Index(i), model.OutcomeOf(want), model.OutcomeOf(got))
 		}
 	}
 }

@@ -46,7 +46,9 @@ func (c *Checkers) Used(h Host, u Use) {
 	mustKnow := u.Current && u.Begin > u.Revoked || u.Trust.Down == acl.DownDeny && u.Begin > u.Revoked+maxCacheAge
 	switch rejectedAt, hasRejected := u.rejectedAt[h.Name()]; {
 	case (u.Known || !u.Revoking && u.Current) && u.Allowed != u.allows(u.Question):
-		w.Fail(ruleTokenPermissions, hostNames(h), "%s requests %v (recursive: %v) and gets allowed=%v, contrary to its rules: %s", u.Secret, u.Question, u.Tree, u.Allowed, u.formatRules())
+		w.Fail(ruleTokenPermissions, hostNames(h),
+			"%s requests %v (recursive: %v) and gets allowed=%v, contrary to its rules: %s",
+			u.Secret, u.Question, u.Tree, u.Allowed, u.formatRules())
 	case !u.Known && u.Revoking && u.Current && !hasRejected:
 		if u.rejectedAt == nil {
 			u.rejectedAt = map[string]time.Duration{}
@@ -54,9 +56,12 @@ func (c *Checkers) Used(h Host, u Use) {
 		u.rejectedAt[h.Name()] = w.Now()
 	case !u.Allowed:
 	case hasRejected && u.Begin > rejectedAt:
-		w.Fail(ruleStaysRevoked, hostNames(h), "%s rejected %s at %.6fs, but now accepts it", h.Name(), u.Secret, rejectedAt.Seconds())
+		w.Fail(ruleStaysRevoked, hostNames(h), "%s rejected %s at %.6fs, but now accepts it",
+			h.Name(), u.Secret, rejectedAt.Seconds())
 	case u.Revoked > 0 && mustKnow:
-		w.Fail(ruleRevoked, hostNames(h), "%s was revoked at %.6fs, but %s accepts a request that started at %.6fs; the TTL is %v", u.Secret, u.Revoked.Seconds(), h.Name(), u.Begin.Seconds(), u.Trust.TTL)
+		w.Fail(ruleRevoked, hostNames(h),
+			"%s was revoked at %.6fs, but %s accepts a request that started at %.6fs; the TTL is %v",
+			u.Secret, u.Revoked.Seconds(), h.Name(), u.Begin.Seconds(), u.Trust.TTL)
 	}
 }
 
@@ -79,7 +84,9 @@ func (t *Token) allows(q acl.Request) bool {
 	for _, r := range t.Rules {
 		keys = append(keys, r.Name, r.Name+"z")
 	}
-	return !slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, q.Name) && t.level(key) < q.Access })
+	return !slices.ContainsFunc(keys, func(key string) bool {
+		return strings.HasPrefix(key, q.Name) && t.level(key) < q.Access
+	})
 }
 
 // level returns the access level for a key by trying all labels and levels in order of

@@ -64,7 +64,9 @@ func (c *updateChecker) Gossiped(a Agent, packets []swim.Packet) {
 			u := c.stateFor(a, s)
 			limit := swim.DefaultLAN().RetransmitMult * int(math.Ceil(math.Log10(float64(len(c.Hosts())+1))))
 			if u.sent++; u.sent > 2*limit { // doubled, so that other bugs trip their own invariants first
-				c.Fail(ruleRetransmitLimit, hostNames(a.Host()), "%s has sent %d updates saying that %s is alive at incarnation %d", a.Host().Name(), u.sent, s.Name, s.Incarnation)
+				c.Fail(ruleRetransmitLimit, hostNames(a.Host()),
+					"%s has sent %d updates saying that %s is alive at incarnation %d",
+					a.Host().Name(), u.sent, s.Name, s.Incarnation)
 			}
 		}
 	}
@@ -103,7 +105,9 @@ func (c *updateChecker) Sampled(a Agent) {
 		elapsed, limit := a.Now()-u.firstAccusedAt, suspicionTimeout(len(c.Hosts()), len(u.accusers)-1)
 		overdue := m.State == swim.Suspect && m.Incarnation == u.incarnation && elapsed > limit
 		if overdue && u.overdue {
-			c.Fail(ruleShortened, hostNames(a.Host(), h), "%s has suspected %s for %v; with accusers %v, the limit is %v", a.Host().Name(), h.Name(), elapsed, u.accusers, limit)
+			c.Fail(ruleShortened, hostNames(a.Host(), h),
+				"%s has suspected %s for %v; with accusers %v, the limit is %v",
+				a.Host().Name(), h.Name(), elapsed, u.accusers, limit)
 		}
 		u.overdue = overdue
 	}

@@ -83,12 +83,15 @@ func (c *userEventChecker) Quiet() {
 // the event's Lamport time comes from the sender, so they may discard the event as
 // older than their join.
 func (c *userEventChecker) checkDelivered(f firedEvent) {
-	if c.Disturbed() > f.at || !c.Clear() || f.sender.Agent() == nil || f.sender.Changed() > f.at || f.sender.Leaving() {
+	if c.Disturbed() > f.at || !c.Clear() || f.sender.Agent() == nil ||
+		f.sender.Changed() > f.at || f.sender.Leaving() {
 		return
 	}
 	for _, h := range f.recipients {
-		if a := h.Agent(); a != nil && h.Changed() < f.at && !h.Leaving() && !slices.Contains(*c.delivered.of(a), f.ID) {
-			c.Fail(ruleEventReaches, hostNames(f.sender, h), "%s, fired by %s at %.6fs, has not reached %s", f.Name, f.sender.Name(), f.at.Seconds(), h.Name())
+		if a := h.Agent(); a != nil && h.Changed() < f.at && !h.Leaving() &&
+			!slices.Contains(*c.delivered.of(a), f.ID) {
+			c.Fail(ruleEventReaches, hostNames(f.sender, h), "%s, fired by %s at %.6fs, has not reached %s",
+				f.Name, f.sender.Name(), f.at.Seconds(), h.Name())
 		}
 	}
 }

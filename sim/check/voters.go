@@ -54,11 +54,14 @@ func (c *voterChecker) After(a Agent, st *server.Status) {
 		}
 		m, known := a.Member(string(v.ID))
 		hosts := []string{a.Host().Name(), string(v.ID)}
-		if known && m.ID == string(v.ID) && (m.State == swim.Alive || m.State == swim.Suspect) { // a machine with another ID may have taken the name
-			c.Fail(ruleLiveVoter, hosts, "%s removes %s at index %d, although gossip lists it as %v", hosts[0], v.ID, st.ConfigIndex, m.State)
+		if known && m.ID == string(v.ID) && (m.State == swim.Alive || m.State == swim.Suspect) {
+			// a machine with another ID may have taken the name
+			c.Fail(ruleLiveVoter, hosts, "%s removes %s at index %d, although gossip lists it as %v",
+				hosts[0], v.ID, st.ConfigIndex, m.State)
 		}
 		if known && m.State == swim.Dead && c.contacts.respondedRecently(a, v.ID) {
-			c.Fail(ruleLiveVoter, hosts, "%s removes %s at index %d, which is dead in gossip but still responds", hosts[0], v.ID, st.ConfigIndex)
+			c.Fail(ruleLiveVoter, hosts, "%s removes %s at index %d, which is dead in gossip but still responds",
+				hosts[0], v.ID, st.ConfigIndex)
 		}
 	}
 }
@@ -68,12 +71,15 @@ func (c *voterChecker) After(a Agent, st *server.Status) {
 // effect immediately, so without a quorum it could never be reverted.
 func (c *voterChecker) checkQuorum(a Agent, old raft.Configuration, st *server.Status) {
 	newVoters := st.Config.Voters
-	unchanged := len(newVoters) == len(old.Voters) && !slices.ContainsFunc(newVoters, func(v raft.Peer) bool { return !old.IsVoter(v.ID) })
+	unchanged := len(newVoters) == len(old.Voters) && !slices.ContainsFunc(newVoters, func(v raft.Peer) bool {
+		return !old.IsVoter(v.ID)
+	})
 	if unchanged || c.contacts.majorityResponded(a, newVoters, boundResponse) {
 		return
 	}
 	c.Fail(ruleKeepsQuorum, hostNames(a.Host()),
-		"%s changes the configuration to the %s at index %d, but no majority of them responded in the last %v", a.Host().Name(), st.Config, st.ConfigIndex, boundResponse)
+		"%s changes the configuration to the %s at index %d, but no majority of them responded in the last %v",
+		a.Host().Name(), st.Config, st.ConfigIndex, boundResponse)
 }
 
 // Quiet checks that no leader keeps a dead voter that only enlarges its quorum.
@@ -89,7 +95,8 @@ func (c *voterChecker) Quiet() {
 		n := len(st.Config.Voters)
 		removable := settings.CleanupDeadServers && uint64(n-len(dead)) >= max(3, settings.MinQuorum)
 		if st.Leading && n%2 == 0 && len(dead) > 0 && removable && !c.Early(ruleSurplusVoterRemoved, boundRejoin) {
-			c.Fail(ruleSurplusVoterRemoved, append(hostNames(a.Host()), dead...), "%s keeps %d voters, of which %v are down", a.Host().Name(), n, dead)
+			c.Fail(ruleSurplusVoterRemoved, append(hostNames(a.Host()), dead...),
+				"%s keeps %d voters, of which %v are down", a.Host().Name(), n, dead)
 		}
 	}
 }

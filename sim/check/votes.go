@@ -82,7 +82,8 @@ func (c *voteChecker) Sends(a Agent, m server.PeerMessage) {
 	if grantable, requested := c.agents.of(a).requests[req]; requested && !grantable {
 		log := &c.disks.forAgent(a).written
 		c.Fail(ruleUpToDate, []string{a.Host().Name(), string(m.To)},
-			"%s grants %s a vote in term %d, although its own log is more up-to-date (index %d, term %d)", a.Host().Name(), m.To, req.term, log.Last(), log.lastTerm())
+			"%s grants %s a vote in term %d, although its own log is more up-to-date (index %d, term %d)",
+			a.Host().Name(), m.To, req.term, log.Last(), log.lastTerm())
 	}
 }
 
@@ -108,7 +109,8 @@ func (c *voteChecker) After(a Agent, st *server.Status) {
 	preVoted := func(id raft.NodeID) bool { return v.preVoteTerm == st.Term && slices.Contains(v.preVotes, id) }
 	if !hasQuorum(a, st.Config, preVoted) {
 		c.Fail(rulePreVote, hostNames(a.Host()),
-			"%s becomes a candidate in term %d, but its pre-votes for term %d came only from %v out of the %s", a.Host().Name(), st.Term, v.preVoteTerm, v.preVotes, st.Config)
+			"%s becomes a candidate in term %d, but its pre-votes for term %d came only from %v out of the %s",
+			a.Host().Name(), st.Term, v.preVoteTerm, v.preVotes, st.Config)
 	}
 }
 

@@ -31,7 +31,8 @@ func (c *watchChecker) Applied(a Agent, v *state.View) {
 				continue // created and deleted in one batch, so never visible
 			}
 			if current.index > max(op.Past, seen) {
-				c.Fail(ruleWatchSeesChange, hostNames(a.Host()), "%v: %s changed at index %d, but the query was not woken", op, t.key, current.index)
+				c.Fail(ruleWatchSeesChange, hostNames(a.Host()),
+					"%v: %s changed at index %d, but the query was not woken", op, t.key, current.index)
 			}
 		}
 	})
@@ -41,7 +42,8 @@ func (c *watchChecker) Applied(a Agent, v *state.View) {
 // caused the wakeup is already visible.
 func (c *watchChecker) Wakes(op *history.Op, a Agent, seen uint64) {
 	if index := a.Server().View().ClientIndex(); index <= seen {
-		c.Fail(ruleWatchSeesChange, hostNames(a.Host()), "%v: woken at index %d, before the change is visible", op, index)
+		c.Fail(ruleWatchSeesChange, hostNames(a.Host()), "%v: woken at index %d, before the change is visible",
+			op, index)
 	}
 }
 
@@ -57,7 +59,8 @@ func (c *watchChecker) Woken(op *history.Op, a Agent, seen uint64) {
 			return
 		}
 	}
-	c.Fail(ruleNoSpuriousWake, hostNames(a.Host()), "%v: woken at index %d, but its data has not changed since index %d", op, index, seen)
+	c.Fail(ruleNoSpuriousWake, hostNames(a.Host()),
+		"%v: woken at index %d, but its data has not changed since index %d", op, index, seen)
 }
 
 // Answered checks the index in a response. A client that passes its previous index must

@@ -81,9 +81,11 @@ func (c *writeChecker) Committed(a Agent, e raft.Entry, v *state.View) {
 	case op.At != 0 && op.Repeats > 0:
 		op.Repeats-- // the key already has the value, so nothing changes
 	case op.At != 0:
-		c.Fail(ruleAtMostOnce, []string{op.Via}, "%v: it is in the log at both index %d and index %d", op, op.At, raft.Index(index))
+		c.Fail(ruleAtMostOnce, []string{op.Via}, "%v: it is in the log at both index %d and index %d",
+			op, op.At, raft.Index(index))
 	case op.Outcome == history.Refused:
-		c.Fail(ruleRejectedHasNoEffect, []string{op.Via}, "%v: but it was later committed at index %d", op, raft.Index(index))
+		c.Fail(ruleRejectedHasNoEffect, []string{op.Via}, "%v: but it was later committed at index %d",
+			op, raft.Index(index))
 	default:
 		op.At = index
 		op.Changed, op.Met = k.apply(c.Now(), index, cmd)
@@ -202,7 +204,8 @@ func (c *writeChecker) checkPresent(op *history.Op, a Agent) {
 	}
 	for _, key := range op.Keys() {
 		if e, index := v.KV.Get(key, nil); index < op.Index || e == nil && !deleted {
-			c.Fail(ruleAckedNeverLost, []string{op.Via, a.Host().Name()}, "%v, but %s, at index %d, has %s", op, a.Host().Name(), v.ClientIndex(), describeEntry(e))
+			c.Fail(ruleAckedNeverLost, []string{op.Via, a.Host().Name()}, "%v, but %s, at index %d, has %s",
+				op, a.Host().Name(), v.ClientIndex(), describeEntry(e))
 		}
 	}
 }
@@ -236,7 +239,8 @@ func (c *transactionChecker) Wrote(op *history.Op, results []state.OpResult, ind
 	}
 	for _, res := range results[2:] {
 		if e := res.Entry; string(e.Value) != op.Value || e.ModifyIndex != index {
-			c.Fail(ruleReadsOwnWrites, []string{op.Via}, "%s committed at index %d, but read back %s=%s@%d", op.Request(), index, e.Key, history.Short(string(e.Value)), e.ModifyIndex)
+			c.Fail(ruleReadsOwnWrites, []string{op.Via}, "%s committed at index %d, but read back %s=%s@%d",
+				op.Request(), index, e.Key, history.Short(string(e.Value)), e.ModifyIndex)
 		}
 	}
 }
@@ -245,7 +249,8 @@ func (c *transactionChecker) Wrote(op *history.Op, results []state.OpResult, ind
 // two results.
 func (c *transactionChecker) Read(op *history.Op, out state.Outcome) bool {
 	if len(out.Results) != 2 {
-		c.Fail(ruleReadsOwnWrites, []string{op.Via}, "%s: got %d results, want 2: %v", op.Request(), len(out.Results), out.Errors)
+		c.Fail(ruleReadsOwnWrites, []string{op.Via}, "%s: got %d results, want 2: %v",
+			op.Request(), len(out.Results), out.Errors)
 		return false
 	}
 	x, y := out.Results[0].Entry, out.Results[1].Entry

@@ -34,7 +34,8 @@ func (c Command) bench(args []string) error {
 	if r.Failure != nil {
 		return r.Failure
 	}
-	fmt.Fprintf(c.Out, "%d events, %.0f virtual s, %s\n", r.Counts.Events, r.Virtual.Seconds(), formatSpeed(r.Counts.Events, r.Virtual, time.Since(start)))
+	fmt.Fprintf(c.Out, "%d events, %.0f virtual s, %s\n",
+		r.Counts.Events, r.Virtual.Seconds(), formatSpeed(r.Counts.Events, r.Virtual, time.Since(start)))
 	var sizes []int
 	for n := 10; n <= *members; n *= 10 {
 		sizes = append(sizes, n)

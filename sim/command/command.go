@@ -133,7 +133,8 @@ func (c Command) Run(args []string) error {
 		fmt.Fprint(c.Out, usage)
 		return nil
 	}
-	return fmt.Errorf("sim: unknown command %q%s\nrun \"sim -h\" for a list", args[0], spelling.DidYouMean(args[0], commands(), nil))
+	return fmt.Errorf("sim: unknown command %q%s\nrun \"sim -h\" for a list",
+		args[0], spelling.DidYouMean(args[0], commands(), nil))
 }
 
 // commands returns the names of the subcommands listed in usage.
@@ -155,7 +156,8 @@ func ParseOptions(fs *flag.FlagSet, args []string) error {
 		return err
 	}
 	if fs.NArg() > 0 {
-		return fmt.Errorf("sim %s: unexpected argument %q; run \"sim %s -h\" for usage", fs.Name(), fs.Arg(0), fs.Name())
+		return fmt.Errorf("sim %s: unexpected argument %q; run \"sim %s -h\" for usage",
+			fs.Name(), fs.Arg(0), fs.Name())
 	}
 	return nil
 }

@@ -32,7 +32,8 @@ func TestHelpAndSteps(t *testing.T) {
 func TestSubcommandHelp(t *testing.T) {
 	for _, command := range []string{"list", "run", "search", "bugs", "shrink", "table", "bench"} {
 		out, err := run(command, "-h")
-		if err != nil || !strings.HasPrefix(out, "sim "+command) || strings.Count(out, "sim "+command) != 1 || strings.Contains(out, "all steps") {
+		if err != nil || !strings.HasPrefix(out, "sim "+command) || strings.Count(out, "sim "+command) != 1 ||
+			strings.Contains(out, "all steps") {
 			t.Errorf("%s -h: %v\n%s", command, err, out)
 		}
 	}
@@ -91,7 +92,8 @@ func TestFailurePrintsReplayCommand(t *testing.T) {
 func TestSearchPrintsSummary(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs random scenarios")
 	out, err := run("search", "-seeds", "2", "-twice")
-	if err != nil || len(lines(out)) != 3 || !strings.HasPrefix(out, "2 seeds, ") || !strings.HasSuffix(out, "\nPASSED: no invariant violated, and every run was reproducible\n") {
+	if err != nil || len(lines(out)) != 3 || !strings.HasPrefix(out, "2 seeds, ") ||
+		!strings.HasSuffix(out, "\nPASSED: no invariant violated, and every run was reproducible\n") {
 		t.Errorf("sim search: error %v, output:\n%s", err, out)
 	}
 	out, err = run("search", "-seeds", "1", "-v")
@@ -116,7 +118,8 @@ func TestTableCommand(t *testing.T) {
 	if err := (Command{Out: &out}).Run([]string{"table"}); err != nil || !strings.Contains(out.String(), "raft-election ") {
 		t.Errorf("sim table: error %v, output %q", err, out.String())
 	}
-	if err := (Command{Out: &out}).Run([]string{"table", "nothing"}); err == nil || !strings.Contains(err.Error(), `unknown table "nothing"`) {
+	if err := (Command{Out: &out}).Run([]string{"table", "nothing"}); err == nil ||
+		!strings.Contains(err.Error(), `unknown table "nothing"`) {
 		t.Errorf("error = %v, want an unknown table error", err)
 	}
 }

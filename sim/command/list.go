@@ -56,7 +56,8 @@ func (c Command) list(args []string) error {
 		fmt.Fprintln(c.Out)
 	}
 	if len(args) == 1 {
-		return fmt.Errorf("sim list: unknown topic %q%s\nthe topics are %s", args[0], spelling.DidYouMean(args[0], names, nil), strings.Join(names, ", "))
+		return fmt.Errorf("sim list: unknown topic %q%s\nthe topics are %s",
+			args[0], spelling.DidYouMean(args[0], names, nil), strings.Join(names, ", "))
 	}
 	_, err := fmt.Fprintln(c.Out, ` Try "sim run first-run", or "sim list start" for a shorter list.`)
 	return err

@@ -55,7 +55,9 @@ var filters = []filter{
 	{prefix(`(\S+ (snapshot: saved|agent: could not sync|raft: cannot vote|raft: loses the election))`), once},
 
 	// Attempts that matter only if they have to be repeated.
-	{prefix(`(\S+ (raft: asks for pre-votes|swim: could not join) .*)`), func(n *narrator, e string) bool { return n.formed && n.sinceStep[e] == 2 }},
+	{prefix(`(\S+ (raft: asks for pre-votes|swim: could not join) .*)`), func(n *narrator, e string) bool {
+		return n.formed && n.sinceStep[e] == 2
+	}},
 }
 
 func prefix(pattern string) *regexp.Regexp { return regexp.MustCompile("^" + pattern) }
@@ -74,7 +76,8 @@ func newNarrator(out io.Writer, s *scenario.Scenario) *narrator {
 
 // Write takes one line of the trace.
 func (n *narrator) Write(line []byte) (int, error) {
-	if words := strings.Fields(string(line)); len(words) > 2 && !n.tells(words[0], words[1], strings.Join(words[2:], " ")) {
+	if words := strings.Fields(string(line)); len(words) > 2 &&
+		!n.tells(words[0], words[1], strings.Join(words[2:], " ")) {
 		return len(line), nil
 	}
 	_, err := fmt.Fprintf(n.out, "%s%s", n.heading, line)
@@ -108,7 +111,8 @@ func (n *narrator) tells(at, source, text string) bool {
 func (n *narrator) conclude(r world.Result) {
 	if r.Failure == nil {
 		fmt.Fprintf(n.out, "%sPASSED: %s%s%sno invariant violated in %.1f simulated seconds\n", n.heading,
-			countIfAny(r.Counts.Writes, "write"), countIfAny(r.Counts.Reads, "read"), countIfAny(r.Counts.Lookups, "lookup"), r.Virtual.Seconds())
+			countIfAny(r.Counts.Writes, "write"), countIfAny(r.Counts.Reads, "read"), countIfAny(r.Counts.Lookups,
+				"lookup"), r.Virtual.Seconds())
 	}
 	fmt.Fprintf(n.out, "trace hash %s\nAdd -trace to see every event.\n", r.Hash)
 }

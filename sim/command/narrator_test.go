@@ -51,7 +51,10 @@ func TestFirstRunIsShort(t *testing.T) {
 // A story shows what its scenario is about, using only lines of the trace, in order.
 func TestStoryIsAnExcerptOfTheTrace(t *testing.T) {
 	for name, events := range map[string][]string{
-		"first-run":           {"isolate leader", "crash: power fails", "becomes leader", "put color=blue", "failed at incarnation", "start: the disk has", "registering live member"},
+		"first-run": {
+			"isolate leader", "crash: power fails", "becomes leader", "put color=blue", "failed at incarnation",
+			"start: the disk has", "registering live member",
+		},
 		"refuted-suspicion":   {"pauses", "is suspected", "refuting suspect claim", "refuted"},
 		"gossip-spreads":      {"swim: a9 joined"},
 		"disruptive-server":   {"asks for pre-votes"},
@@ -95,7 +98,8 @@ func TestStoryReportsGossipOnce(t *testing.T) {
 func TestTraceAndVerbosePrintEveryEvent(t *testing.T) {
 	for _, flag := range []string{"-trace", "-v"} {
 		out, err := run("run", "first-run", flag)
-		if err != nil || !strings.HasPrefix(out, "    0.000000  --") || !strings.Contains(out, "votes for") || strings.Contains(out, "Add -trace") {
+		if err != nil || !strings.HasPrefix(out, "    0.000000  --") || !strings.Contains(out, "votes for") ||
+			strings.Contains(out, "Add -trace") {
 			t.Errorf("%s: error %v, output starts with %.200q", flag, err, out)
 		}
 	}
@@ -104,7 +108,8 @@ func TestTraceAndVerbosePrintEveryEvent(t *testing.T) {
 func TestFailingStoryEndsWithTheFailure(t *testing.T) {
 	file := scenarioFile(t, "servers 3\nexpect leader within 3s\ncrash all\nexpect leader within 1s\n")
 	out, err := run("run", file)
-	if !errors.Is(err, ErrFailed) || !strings.HasPrefix(out, file+"\n") || !strings.Contains(out, "power fails\n\nFAILED ") || strings.Contains(out, "PASSED") {
+	if !errors.Is(err, ErrFailed) || !strings.HasPrefix(out, file+"\n") ||
+		!strings.Contains(out, "power fails\n\nFAILED ") || strings.Contains(out, "PASSED") {
 		t.Errorf("error %v, output:\n%s", err, out)
 	}
 }

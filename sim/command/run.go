@@ -38,7 +38,8 @@ func (c Command) parseRunFlags(args []string) (name string, f runFlags, err erro
 	fs.StringVar(&f.svg, "svg", "", "write the diagram as SVG to this file")
 	fs.BoolVar(&f.details, "details", false, "include gossip, locks, and lookups in the diagram, as the HTML page does")
 	fs.DurationVar(&f.window.From, "from", 0, "start of the time range to draw")
-	fs.DurationVar(&f.window.To, "to", 0, "end of the time range to draw; 0 means the end of the run, or the most interesting parts if -from is also 0")
+	fs.DurationVar(&f.window.To, "to", 0,
+		"end of the time range to draw; 0 means the end of the run, or the most interesting parts if -from is also 0")
 	for {
 		if err := fs.Parse(args); err != nil {
 			return "", f, err
@@ -84,7 +85,10 @@ func (c Command) run(args []string) error {
 		_, err := io.WriteString(c.Out, s.Text)
 		return err
 	}
-	o := world.Options{Program: c.Program, Seed: f.seed, Out: c.Out, Verbose: f.verbose, Record: f.wantsDiagram(), Details: f.details || f.html != ""}
+	o := world.Options{
+		Program: c.Program, Seed: f.seed, Out: c.Out, Verbose: f.verbose,
+		Record: f.wantsDiagram(), Details: f.details || f.html != "",
+	}
 	var n *narrator
 	if !f.trace && !f.verbose {
 		n = newNarrator(c.Out, s)
@@ -113,7 +117,8 @@ func (c Command) run(args []string) error {
 // concludeTrace prints the statistics and the hash that end a full trace.
 func (c Command) concludeTrace(r world.Result, verbose bool, wall time.Duration) {
 	fmt.Fprintf(c.Out, "%d events, %.3f virtual s, %d messages, %d packets, %d syncs, %d crashes, %d writes, %d reads, %d lookups, %d false deaths\n",
-		r.Counts.Events, r.Virtual.Seconds(), r.Counts.Messages, r.Counts.Packets, r.Counts.Syncs, r.Counts.Crashes, r.Counts.Writes, r.Counts.Reads, r.Counts.Lookups, r.Counts.FalseDeaths)
+		r.Counts.Events, r.Virtual.Seconds(), r.Counts.Messages, r.Counts.Packets, r.Counts.Syncs, r.Counts.Crashes,
+		r.Counts.Writes, r.Counts.Reads, r.Counts.Lookups, r.Counts.FalseDeaths)
 	if verbose {
 		fmt.Fprintf(c.Out, "%v%s\n", &r.Ledger, formatSpeed(r.Counts.Events, r.Virtual, wall))
 	}
@@ -142,7 +147,9 @@ func (c Command) explainAndDraw(s *scenario.Scenario, f runFlags, r world.Result
 	if f.html == "" {
 		return nil
 	}
-	page := story.Page{Title: s.Name, Subtitle: s.Title(), Seed: f.seed, Hash: r.Hash, Took: r.Virtual.Round(time.Millisecond)}
+	page := story.Page{
+		Title: s.Name, Subtitle: s.Title(), Seed: f.seed, Hash: r.Hash, Took: r.Virtual.Round(time.Millisecond),
+	}
 	b, err := page.HTML(r.Record, x, f.window)
 	if err == nil {
 		err = os.WriteFile(f.html, b, 0o644)

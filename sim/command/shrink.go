@@ -50,6 +50,7 @@ func (c Command) shrink(args []string) error {
 	if err := os.WriteFile(*out, []byte(r.Scenario), 0o644); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.Out, "%s: %s\nrun it with: %s run %s -seed %d\n", *out, r.Size, cmp.Or(c.Program, world.InRepository), *out, r.Seed)
+	fmt.Fprintf(c.Out, "%s: %s\nrun it with: %s run %s -seed %d\n",
+		*out, r.Size, cmp.Or(c.Program, world.InRepository), *out, r.Seed)
 	return nil
 }

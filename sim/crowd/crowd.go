@@ -226,7 +226,9 @@ func (c *Crowd) applyEffects(m *Member) {
 			if to := c.memberAt(s.To); to != nil {
 				// A request takes two datagram latencies and its response takes one;
 				// see the package comment.
-				c.schedule(to, event{at: m.stall.resumeTime(c.now) + 2*c.latency(), kind: eventRequest, from: m, id: s.ID, data: s.Data})
+				c.schedule(to, event{
+					at: m.stall.resumeTime(c.now) + 2*c.latency(), kind: eventRequest, from: m, id: s.ID, data: s.Data,
+				})
 			}
 		}
 		if c.OnEvent != nil {

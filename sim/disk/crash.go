@@ -49,7 +49,9 @@ func (d *Disk) CrashWith(mode CrashMode, rng *rand.Rand) {
 // Crashed returns a new disk in a state that a crash at this moment could leave. It
 // does not modify d.
 func (d *Disk) Crashed(rng *rand.Rand) *Disk {
-	return d.afterCrash(func(int) bool { return KeepRandom.keeps(rng) }, func(_, _ int, w write) []write { return KeepRandom.survivors(rng, w) })
+	return d.afterCrash(func(int) bool { return KeepRandom.keeps(rng) }, func(_, _ int, w write) []write {
+		return KeepRandom.survivors(rng, w)
+	})
 }
 
 // Copy returns a new disk that holds the durable contents of d.

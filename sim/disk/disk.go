@@ -98,7 +98,8 @@ func (d *Disk) Rename(from, to string) error {
 	if err != nil {
 		return err
 	}
-	if err := d.applyChange(Op{Kind: OpRename, File: from, To: to}, dirChange{del: from, add: to, node: node}); err != nil {
+	if err := d.applyChange(Op{Kind: OpRename, File: from, To: to},
+		dirChange{del: from, add: to, node: node}); err != nil {
 		return err
 	}
 	node.name = to

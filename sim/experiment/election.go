@@ -68,7 +68,9 @@ func (e election) run(rnd *rand.Rand) result {
 		t.now = ev.At
 		ev.Do()
 		if t.allKnowLeader() {
-			return result{electedAt: t.electedAt - crashAt, allKnowAt: t.now - crashAt, terms: int(t.leader.core.Term()) - 1}
+			return result{
+				electedAt: t.electedAt - crashAt, allKnowAt: t.now - crashAt, terms: int(t.leader.core.Term()) - 1,
+			}
 		}
 	}
 	return result{electedAt: trialTimeout, allKnowAt: trialTimeout}

@@ -33,7 +33,8 @@ const poolSize = 128
 // lifeguard writes the number of false positives for each variant when some members are
 // slow, and how long the variants take to detect a real failure.
 func lifeguard(w io.Writer, trials int) {
-	writeHeader(w, fmt.Sprintf("False positives, %d members, some of them slow (lifeguard V), %d s for each of %d conditions", poolSize, int(slowDuration.Seconds()), len(conditions)*trials),
+	writeHeader(w, fmt.Sprintf("False positives, %d members, some of them slow (lifeguard V), %d s for each of %d conditions",
+		poolSize, int(slowDuration.Seconds()), len(conditions)*trials),
 		"published", "% of SWIM", "ours", "% of SWIM", "healthy", "% of SWIM", "ours", "% of SWIM", "messages", "bytes")
 	var base slowResult
 	for i, v := range variants {
@@ -43,7 +44,8 @@ func lifeguard(w io.Writer, trials int) {
 		}
 		published, publishedSWIM := v.published, variants[0].published
 		fmt.Fprintf(w, "%-22s%9.0f%9.1f%9d%9.1f%9.0f%9.1f%9d%9.1f%9.2f%9.2f\n", v.name,
-			published[0], 100*published[0]/publishedSWIM[0], sum.falsePositives, percentOf(sum.falsePositives, base.falsePositives),
+			published[0], 100*published[0]/publishedSWIM[0], sum.falsePositives,
+			percentOf(sum.falsePositives, base.falsePositives),
 			published[1], 100*published[1]/publishedSWIM[1], sum.atHealthy, percentOf(sum.atHealthy, base.atHealthy),
 			float64(sum.messages)/float64(base.messages), float64(sum.bytes)/float64(base.bytes))
 	}
@@ -66,7 +68,9 @@ var conditions = func() (all []slowCondition) {
 	for _, slow := range []int{4, 16, 32} {
 		for _, blocked := range []int{8192, 32768} {
 			for _, awake := range []int{1, 1024} {
-				all = append(all, slowCondition{slow, time.Duration(blocked) * time.Millisecond, time.Duration(awake) * time.Millisecond})
+				all = append(all, slowCondition{
+					slow, time.Duration(blocked) * time.Millisecond, time.Duration(awake) * time.Millisecond,
+				})
 			}
 		}
 	}
@@ -117,7 +121,9 @@ func (v variant) run(cond slowCondition, members int, seed uint64) (s slowResult
 	c := crowd.New(fastNetwork(members, seed, cfg))
 	const warmup = 10 * time.Second
 	for i := range cond.slow {
-		c.Stall(i, crowd.Stall{Blocked: cond.blocked, Awake: cond.awake, Since: warmup, Until: warmup + slowDuration, Messages: true})
+		c.Stall(i, crowd.Stall{
+			Blocked: cond.blocked, Awake: cond.awake, Since: warmup, Until: warmup + slowDuration, Messages: true,
+		})
 		slow[c.Members()[i].Name] = true
 	}
 	c.Run(warmup + slowDuration)
@@ -142,7 +148,8 @@ func (v variant) config(alpha int) swim.Config {
 // lifeguardLatency writes how long it takes for the first member, and for all members,
 // to declare a stopped member failed.
 func lifeguardLatency(w io.Writer, trials int) {
-	writeHeader(w, fmt.Sprintf("Seconds until a failure is declared (lifeguard V), median of %d", trials), "first", "% of SWIM", "published", "all", "% of SWIM", "published")
+	writeHeader(w, fmt.Sprintf("Seconds until a failure is declared (lifeguard V), median of %d", trials),
+		"first", "% of SWIM", "published", "all", "% of SWIM", "published")
 	var base [2]time.Duration
 	for i, row := range []struct {
 		variant   variant

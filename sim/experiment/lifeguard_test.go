@@ -14,7 +14,8 @@ func TestLifeguardEliminatesMostFalsePositives(t *testing.T) {
 	var results []slowResult
 	for _, v := range variants {
 		result := v.run(cond, 32, 1)
-		t.Logf("%-14s %d false positives, %d at healthy members, %d messages", v.name, result.falsePositives, result.atHealthy, result.messages)
+		t.Logf("%-14s %d false positives, %d at healthy members, %d messages",
+			v.name, result.falsePositives, result.atHealthy, result.messages)
 		results = append(results, result)
 	}
 	plain, full := results[0], results[len(results)-1]

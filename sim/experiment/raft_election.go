@@ -74,7 +74,8 @@ func raftElection(w io.Writer, trials int) {
 // figure16 reproduces figure 16 of the Raft paper: the time without a leader after a
 // crash, for each range of election timeouts.
 func figure16(w io.Writer, trials int) {
-	writeHeader(w, fmt.Sprintf("Time without a leader, ms (raft figure 16), %d trials per row", trials), "p50", "p90", "p99", "max", "mean")
+	writeHeader(w, fmt.Sprintf("Time without a leader, ms (raft figure 16), %d trials per row", trials),
+		"p50", "p90", "p99", "max", "mean")
 	for _, row := range []struct {
 		low, high int
 		published measurements
@@ -99,7 +100,8 @@ func figure16(w io.Writer, trials int) {
 			timeouts++
 		}
 	}
-	fmt.Fprintf(w, "%-12s published over 10 s\n%12s ours      over 10 s in %d of %d trials\n", "150-150", "", timeouts, trials/10)
+	fmt.Fprintf(w, "%-12s published over 10 s\n%12s ours      over 10 s in %d of %d trials\n",
+		"150-150", "", timeouts, trials/10)
 	fmt.Fprintf(w, "A trial that elects no leader ends after %v.\n", trialTimeout)
 }
 
@@ -132,7 +134,8 @@ var (
 // wanElections reproduces the thesis's elections on a wide area network: the time until
 // a leader is elected when all timers start together.
 func wanElections(w io.Writer, trials int) {
-	writeHeader(w, fmt.Sprintf("Time to elect a leader on a WAN, ms (thesis 9.3), %d elections per row", trials), "p50", "p99.9")
+	writeHeader(w, fmt.Sprintf("Time to elect a leader on a WAN, ms (thesis 9.3), %d elections per row", trials),
+		"p50", "p99.9")
 	for _, row := range []struct {
 		failed    int
 		published measurements
@@ -156,11 +159,14 @@ func wanElections(w io.Writer, trials int) {
 // within l of the first. Three servers then vote for themselves, and the fourth cannot
 // give any of them a majority.
 func splitVotes(w io.Writer, trials int) {
-	writeHeader(w, fmt.Sprintf("First elections that are split, %% (thesis 9.3), %d elections per row", trials), "published", "ours", "ratio", "exact")
+	writeHeader(w, fmt.Sprintf("First elections that are split, %% (thesis 9.3), %d elections per row", trials),
+		"published", "ours", "ratio", "exact")
 	const timeoutRange = 100 * time.Millisecond
 	for _, row := range []struct{ l, published float64 }{{.01, .06}, {.1, 5.2}, {.2, 18.1}} {
 		latency := time.Duration(row.l * float64(timeoutRange))
-		e := election{minTimeout: timeoutRange, maxTimeout: 2 * timeoutRange, failed: 1, network: delay{latency, latency}}
+		e := election{
+			minTimeout: timeoutRange, maxTimeout: 2 * timeoutRange, failed: 1, network: delay{latency, latency},
+		}
 		rnd := kernel.Stream(9, fmt.Sprint("latency ", row.l))
 		split := 0
 		for range trials {
@@ -169,7 +175,8 @@ func splitVotes(w io.Writer, trials int) {
 			}
 		}
 		ours, l := 100*float64(split)/float64(trials), row.l
-		fmt.Fprintf(w, "latency %.2f of the range%9.2f%9.2f%9.2f%9.2f\n", l, row.published, ours, ours/row.published, 100*(6*l*l-8*l*l*l+3*l*l*l*l))
+		fmt.Fprintf(w, "latency %.2f of the range%9.2f%9.2f%9.2f%9.2f\n",
+			l, row.published, ours, ours/row.published, 100*(6*l*l-8*l*l*l+3*l*l*l*l))
 	}
 }
 

@@ -31,12 +31,14 @@ func fastNetwork(n int, seed uint64, gossip swim.Config) crowd.Config {
 // swimDetection writes the time from a failure to its first detection (swim 3.1).
 func swimDetection(w io.Writer, trials int) {
 	published := math.E / (math.E - 1)
-	writeHeader(w, fmt.Sprintf("Periods to the first detection of a failure (swim 3.1), %d failures per row", trials), "published", "ours", "ratio", "p99", "exact")
+	writeHeader(w, fmt.Sprintf("Periods to the first detection of a failure (swim 3.1), %d failures per row", trials),
+		"published", "ours", "ratio", "p99", "exact")
 	for n := 8; n <= 1024; n *= 2 {
 		times := detectionTimes(n, trials)
 		p99 := percentiles(times, .99)[0] / ms(period)
 		ours := mean(times) / ms(period)
-		fmt.Fprintf(w, "%4d members          %9.3f%9.3f%9.2f%9.0f%9.3f\n", n, published, ours, ours/published, p99, expectedFirstProbe(n-1))
+		fmt.Fprintf(w, "%4d members          %9.3f%9.3f%9.2f%9.0f%9.3f\n",
+			n, published, ours, ours/published, p99, expectedFirstProbe(n-1))
 	}
 	fmt.Fprint(w, swimDetectionNotes)
 }
@@ -104,7 +106,8 @@ func detectionTimes(n, trials int) []time.Duration {
 // (swim 3.1).
 func swimFalsePositives(w io.Writer, trials int) {
 	const members = 64
-	writeHeader(w, fmt.Sprintf("False positives per member in 1.582 periods (swim 3.1), %d members, %d periods", members, trials), "published", "ours", "ratio")
+	writeHeader(w, fmt.Sprintf("False positives per member in 1.582 periods (swim 3.1), %d members, %d periods",
+		members, trials), "published", "ours", "ratio")
 	for _, row := range []struct {
 		q float64
 		k int
@@ -135,13 +138,15 @@ func swimLoad(w io.Writer, trials int) {
 		sent, received := traffic(n)
 		fmt.Fprintf(w, "%4d members          %9d%9.2f%9.2f\n", n, 2, sent, received)
 	}
-	writeHeader(w, fmt.Sprintf("Periods until an update reaches all members (swim 5), mean of %d", trials), "pings", "/log2 n", "missed", "gossip", "missed")
+	writeHeader(w, fmt.Sprintf("Periods until an update reaches all members (swim 5), mean of %d", trials),
+		"pings", "/log2 n", "missed", "gossip", "missed")
 	for n := 8; n <= 1024; n *= 2 {
 		defaults := swim.DefaultLAN()
 		defaults.PushPullInterval = 0
 		piggybacked, piggybackMissed := disseminationTime(n, trials, plainSWIM(3))
 		gossiped, gossipMissed := disseminationTime(n, trials, defaults)
-		fmt.Fprintf(w, "%4d members          %9.2f%9.2f%9d%9.2f%9d\n", n, piggybacked, piggybacked/math.Log2(float64(n)), piggybackMissed, gossiped, gossipMissed)
+		fmt.Fprintf(w, "%4d members          %9.2f%9.2f%9d%9.2f%9d\n",
+			n, piggybacked, piggybacked/math.Log2(float64(n)), piggybackMissed, gossiped, gossipMissed)
 	}
 	lossyPool(w, max(trials/5, 1))
 	fmt.Fprint(w, swimLoadNotes)
@@ -203,7 +208,8 @@ func lossyPool(w io.Writer, trials int) {
 		label := "no suspicion"
 		if row.suspicion > 0 {
 			g := plainSWIM(1)
-			label = fmt.Sprintf("suspicion of %.1f T'", float64(row.suspicion)*math.Log10(17)*float64(period)/float64(g.ProbeInterval))
+			label = fmt.Sprintf("suspicion of %.1f T'",
+				float64(row.suspicion)*math.Log10(17)*float64(period)/float64(g.ProbeInterval))
 		}
 		sum := make([]float64, len(sampleTimes))
 		for seed := range trials {

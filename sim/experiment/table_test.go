@@ -32,7 +32,10 @@ func TestTables(t *testing.T) {
 
 // With the published setup, our medians are within 15% of the published ones.
 func TestMediansMatchPublished(t *testing.T) {
-	wan := election{minTimeout: 300 * time.Millisecond, maxTimeout: 600 * time.Millisecond, network: delay{30 * time.Millisecond, 40 * time.Millisecond}}
+	wan := election{
+		minTimeout: 300 * time.Millisecond, maxTimeout: 600 * time.Millisecond,
+		network: delay{30 * time.Millisecond, 40 * time.Millisecond},
+	}
 	for _, c := range []struct {
 		failed    int
 		published float64

@@ -110,7 +110,8 @@ func (t topology) evaluate(clients []*coordinate.Client) (a accuracy) {
 
 // vivaldi writes how well network coordinates predict round-trip times.
 func vivaldi(w io.Writer, cycles int) {
-	fmt.Fprintf(w, "\nError of the predicted round trips, %% of the round trip, %d cycles\n\n%32s%12s%12s\n", cycles, "", "mean", "worst")
+	fmt.Fprintf(w, "\nError of the predicted round trips, %% of the round trip, %d cycles\n\n%32s%12s%12s\n",
+		cycles, "", "mean", "worst")
 	for _, t := range topologies() {
 		ours := t.medians(cycles)
 		for _, row := range []struct {

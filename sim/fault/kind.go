@@ -169,14 +169,17 @@ var descriptions = [Kinds]description{
 	SlowDisk:  {"slow-disk", false, false, "a sync takes longer than it would have"},
 	SyncFails: {"sync-fails", false, false, "a sync fails"},
 
-	Rot:             {"rot", false, false, "a bit on a disk is flipped: the log reports the corruption, and the server stays down"},
+	Rot: {
+		"rot", false, false, "a bit on a disk is flipped: the log reports the corruption, and the server stays down",
+	},
 	CrashOpening:    {"crash-open", false, false, "power fails while a server opens its log"},
 	CrashSaving:     {"crash-save", false, false, "power fails while a server saves a snapshot"},
 	CrashInstalling: {"crash-install", false, false, "power fails while a server stores the leader's snapshot"},
 	CrashCompacting: {"crash-compact", false, false, "power fails while a server compacts its log"},
 	UnsyncedLost:    {"unsynced-lost", false, true, "a crash loses an unsynced write"},
 	UnsyncedTorn:    {"unsynced-torn", false, true, "a crash leaves part of an unsynced write"},
-	UnsyncedKept:    {"unsynced-kept", false, true, "a crash keeps an unsynced write, whether or not earlier writes survive"},
+	UnsyncedKept: {"unsynced-kept", false, true,
+		"a crash keeps an unsynced write, whether or not earlier writes survive"},
 
 	Join:       {"join", false, false, "an agent starts joining"},
 	Leave:      {"leave", false, false, "a running agent leaves"},
@@ -185,9 +188,11 @@ var descriptions = [Kinds]description{
 	Demote:     {"demote", false, false, "an operator removes a server from the cluster"},
 	Transfer:   {"transfer", false, false, "an operator transfers leadership"},
 
-	Dark:     {"dark", false, false, "the partition around a datacenter blocks traffic"},
-	Apart:    {"apart", false, false, "a partition between two datacenters blocks traffic"},
-	Firewall: {"firewall", false, false, "a firewall between two datacenters drops a gossip packet or an RPC connection"},
+	Dark:  {"dark", false, false, "the partition around a datacenter blocks traffic"},
+	Apart: {"apart", false, false, "a partition between two datacenters blocks traffic"},
+	Firewall: {
+		"firewall", false, false, "a firewall between two datacenters drops a gossip packet or an RPC connection",
+	},
 }
 
 // String returns the kind's name.

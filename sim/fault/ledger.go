@@ -119,7 +119,8 @@ func (l *Ledger) Verdict() error {
 		firedEnough := c.fired > minSamples || c.fired > 0 && !descriptions[k].isRate
 		switch desc := descriptions[k]; {
 		case desc.isRate && chernoffExponent(float64(c.fired), want) > maxChernoffExponent:
-			return fmt.Errorf("%s: fired %d times in %d opportunities, want about %.0f", k, c.fired, c.opportunities, want)
+			return fmt.Errorf("%s: fired %d times in %d opportunities, want about %.0f",
+				k, c.fired, c.opportunities, want)
 		case desc.needsEffect && c.effective == 0 && firedEnough:
 			return fmt.Errorf("%s: fired %d times, but never had an effect", k, c.fired)
 		case !desc.isRate && c.fired == 0 && c.expected > minSamples:

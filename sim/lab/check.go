@@ -34,7 +34,8 @@ const (
 
 // checkScripts builds the package's tests and runs its scripts.
 func (c checker) checkScripts(ctx context.Context) error {
-	if out, err := run(ctx, buildTimeout, c.dir, "go", "test", "-c", "-vet=off", "-o", c.program(c.pkg), "./"+c.pkg); err != nil {
+	if out, err := run(ctx, buildTimeout, c.dir,
+		"go", "test", "-c", "-vet=off", "-o", c.program(c.pkg), "./"+c.pkg); err != nil {
 		return c.report(err, "the code does not compile", out, "go vet ./"+c.pkg)
 	}
 	return c.runScripts(ctx)
@@ -48,7 +49,8 @@ func (c checker) program(name string) string {
 // runScripts runs the lab's scripts one at a time, and then all of the package's scripts.
 func (c checker) runScripts(ctx context.Context) error {
 	runMatching := func(title, pattern string, timeout time.Duration) error {
-		out, err := run(ctx, timeout, filepath.Join(c.dir, c.pkg), c.program(c.pkg), "-test.run", pattern, "-test.failfast")
+		out, err := run(ctx, timeout, filepath.Join(c.dir, c.pkg), c.program(c.pkg),
+			"-test.run", pattern, "-test.failfast")
 		if m := failedScriptLine.FindStringSubmatch(out); m != nil {
 			pattern = "TestScripts/^" + m[1] + "$"
 		}
@@ -69,7 +71,8 @@ func (c checker) runScripts(ctx context.Context) error {
 // checkSimulator builds the simulator and runs the lab's scenarios and random runs.
 func (c checker) checkSimulator(ctx context.Context, seeds uint) error {
 	fmt.Fprintln(c.out, "      building the simulator with your code")
-	if out, err := run(ctx, buildTimeout, c.dir, "go", "build", "-buildvcs=false", "-o", c.program("sim"), "./cmd/sim"); err != nil {
+	if out, err := run(ctx, buildTimeout, c.dir,
+		"go", "build", "-buildvcs=false", "-o", c.program("sim"), "./cmd/sim"); err != nil {
 		return c.report(err, "the simulator does not compile", out, "go vet ./cmd/sim")
 	}
 	runSim := func(title string, runs uint, args ...string) error {
@@ -81,7 +84,8 @@ func (c checker) checkSimulator(ctx context.Context, seeds uint) error {
 			return err
 		}
 	}
-	return runSim(fmt.Sprintf("%d runs with random faults", seeds), seeds, "search", "-only", c.pkg, "-seeds", fmt.Sprint(seeds))
+	return runSim(fmt.Sprintf("%d runs with random faults", seeds), seeds,
+		"search", "-only", c.pkg, "-seeds", fmt.Sprint(seeds))
 }
 
 // run runs a program in dir and returns the end of its output.
@@ -124,7 +128,8 @@ func (c checker) report(err error, title, problem, repeatCmd string) error {
 	case !errors.As(err, &exit):
 		return err
 	}
-	fmt.Fprintf(c.out, "FAIL  %s\n\n%s\n\nTo repeat this test:\n  (cd %q && %s)\n", title, strings.TrimSpace(problem), relPath(c.dir), repeatCmd)
+	fmt.Fprintf(c.out, "FAIL  %s\n\n%s\n\nTo repeat this test:\n  (cd %q && %s)\n",
+		title, strings.TrimSpace(problem), relPath(c.dir), repeatCmd)
 	return command.ErrFailed
 }
 

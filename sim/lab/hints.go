@@ -42,5 +42,6 @@ func (l lab) printHint(out io.Writer, function string, recipe bool) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("unknown function %q%s\nthis lab has %s", function, spelling.DidYouMean(function, names, nil), strings.Join(names, ", "))
+	return fmt.Errorf("unknown function %q%s\nthis lab has %s",
+		function, spelling.DidYouMean(function, names, nil), strings.Join(names, ", "))
 }

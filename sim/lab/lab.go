@@ -42,7 +42,9 @@ var labs = []lab{
 	},
 	{
 		name: "gossip", description: "suspect, refute, and spread updates", chapters: "chapters 11 to 14", pkg: "swim",
-		scripts:   []string{"rules_updates", "rules_retransmit", "rules_refute", "rules_confirm", "rules_relay", "rules_failed_probe"},
+		scripts: []string{
+			"rules_updates", "rules_retransmit", "rules_refute", "rules_confirm", "rules_relay", "rules_failed_probe",
+		},
 		scenarios: []string{"indirect-probe", "refuted-suspicion", "gossip-spreads", "gossip-loss"},
 	},
 }
@@ -69,5 +71,6 @@ func findLab(name string) (lab, error) {
 		}
 		names = append(names, l.name)
 	}
-	return lab{}, fmt.Errorf("unknown lab %q%s\nrun \"sim lab\" for a list", name, spelling.DidYouMean(name, names, nil))
+	return lab{}, fmt.Errorf("unknown lab %q%s\nrun \"sim lab\" for a list",
+		name, spelling.DidYouMean(name, names, nil))
 }

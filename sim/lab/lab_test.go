@@ -56,7 +56,8 @@ func TestHintDoesNotRevealRecipe(t *testing.T) {
 	for flag, wantSteps := range map[string]bool{"-hint": false, "-recipe": true} {
 		var out strings.Builder
 		err := Run(t.Context(), &out, []string{"elections", flag, "startElection"})
-		if err != nil || strings.Contains(out.String(), "r.setTerm") != wantSteps || strings.Contains(out.String(), "-recipe") == wantSteps {
+		if err != nil || strings.Contains(out.String(), "r.setTerm") != wantSteps ||
+			strings.Contains(out.String(), "-recipe") == wantSteps {
 			t.Errorf("%s: %v:\n%s", flag, err, &out)
 		}
 	}
@@ -68,8 +69,9 @@ func TestReportShowsOnlyTheFailedCase(t *testing.T) {
 	const failed = "--- FAIL: TestScripts (0.00s)\n    --- FAIL: TestScripts/rules_vote (0.00s)\n"
 	const heading = "Rule: Second,\n      continued.\n\n> nodes n1\n> timer n1\ndebugging\n\n"
 	for result, want := range map[string]string{
-		failed + "        script.go:9: rules_vote.txt:7: timer\n            got:\n            a\nFAIL\n": "rules_vote.txt:7: timer\ngot:\na",
-		failed + "panic: oops [recovered]\n\ngoroutine 7:\n\t/x/raft/lab.go:12 +0x1\n":                   "raft/lab.go:12: panic: oops",
+		failed +
+			"        script.go:9: rules_vote.txt:7: timer\n            got:\n            a\nFAIL\n": "rules_vote.txt:7: timer\ngot:\na",
+		failed + "panic: oops [recovered]\n\ngoroutine 7:\n\t/x/raft/lab.go:12 +0x1\n": "raft/lab.go:12: panic: oops",
 	} {
 		if got := strings.TrimSpace(c.explain(transcript + result)); got != heading+want {
 			t.Errorf("got:\n%s\nwant:\n%s", got, heading+want)
@@ -101,7 +103,8 @@ func TestRunInsideLabKeepsReadersFile(t *testing.T) {
 	}
 	t.Chdir("data/labs/log/raft")
 	write(t, "lab.go", "mine")
-	if err := Run(t.Context(), &out, []string{"log"}); !errors.Is(err, command.ErrFailed) || read(t, "lab.go") != "mine" || !strings.Contains(out.String(), "does not compile") {
+	if err := Run(t.Context(), &out, []string{"log"}); !errors.Is(err, command.ErrFailed) || read(t, "lab.go") != "mine" ||
+		!strings.Contains(out.String(), "does not compile") {
 		t.Errorf("the second call must test the file without overwriting it: %v:\n%s", err, &out)
 	}
 }

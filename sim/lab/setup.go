@@ -45,7 +45,9 @@ func (l lab) setUp(ctx context.Context, root, dir string) error {
 //     only prints, so it cannot reach a scenario's triggers or the simulator's checkers.
 //   - The scripts are recorded again, from the real functions, without log lines.
 func ignoreLogging(ctx context.Context, dir, pkg string) error {
-	err := editPackage(dir, pkg, func(src string) (string, error) { return traceCall.ReplaceAllString(src, "logStep("), nil })
+	err := editPackage(dir, pkg, func(src string) (string, error) {
+		return traceCall.ReplaceAllString(src, "logStep("), nil
+	})
 	if err != nil {
 		return err
 	}
@@ -57,8 +59,10 @@ func ignoreLogging(ctx context.Context, dir, pkg string) error {
 			return err
 		}
 	}
-	if out, err := run(ctx, buildTimeout, dir, "go", "test", "-vet=off", "./"+pkg, "-run", "TestScripts", "-rewrite"); err != nil {
-		return fmt.Errorf("run the tests of package %s before the lab starts: %w\n%s", pkg, err, lastLines(out, maxReportLines))
+	if out, err := run(ctx, buildTimeout, dir, "go", "test", "-vet=off", "./"+pkg,
+		"-run", "TestScripts", "-rewrite"); err != nil {
+		return fmt.Errorf("run the tests of package %s before the lab starts: %w\n%s",
+			pkg, err, lastLines(out, maxReportLines))
 	}
 	return nil
 }
@@ -99,7 +103,9 @@ func (l lab) addStubs(dir string) error {
 		if err != nil {
 			return err
 		}
-		err = editPackage(dir, l.pkg, func(src string) (string, error) { return removeFunctions(src, replacements, filepath.Base(file)) })
+		err = editPackage(dir, l.pkg, func(src string) (string, error) {
+			return removeFunctions(src, replacements, filepath.Base(file))
+		})
 		if err != nil {
 			return err
 		}
@@ -139,7 +145,8 @@ func copyModule(from, to string) error {
 		if err != nil || path == "." {
 			return err
 		}
-		skipped := path == "bin" || path == "data" || path == "praetor" || d.Name() == "node_modules" || d.Name()[0] == '.'
+		skipped := path == "bin" || path == "data" || path == "praetor" ||
+			d.Name() == "node_modules" || d.Name()[0] == '.'
 		switch {
 		case d.IsDir() && skipped:
 			return fs.SkipDir

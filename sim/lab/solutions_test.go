@@ -81,7 +81,8 @@ func (l lab) correct(t *testing.T) []variant {
 	}
 	noisy := edited(parse(t, l.solution(t)), `(?m)^func \((r \*Raft|p \*Pool)\).*{$`, "$0\n"+noise)
 	return []variant{
-		{name: l.name + ": the real functions without logging", functions: edited(l.originals(t), `(?m)^\t+(\w\.trace\(.*|\w+\.Hit\(\))$`, "")},
+		{name: l.name + ": the real functions without logging",
+			functions: edited(l.originals(t), `(?m)^\t+(\w\.trace\(.*|\w+\.Hit\(\))$`, "")},
 		{name: l.name + ": another solution with extra logging", functions: edited(noisy, `(?m)^func .*{$`, "$0\nprintln(\"here\")")},
 	}
 }
@@ -202,7 +203,8 @@ func TestEveryMistakeStillApplies(t *testing.T) {
 func TestSolutions(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it compiles a copy of the module")
 	dir, tmp := t.TempDir(), t.TempDir()
-	if err := errors.Join(copyModule(root, dir), ignoreLogging(t.Context(), dir, "raft"), ignoreLogging(t.Context(), dir, "swim")); err != nil {
+	if err := errors.Join(copyModule(root, dir), ignoreLogging(t.Context(), dir, "raft"),
+		ignoreLogging(t.Context(), dir, "swim")); err != nil {
 		t.Fatal(err)
 	}
 	requireStubsCompile(t, dir)

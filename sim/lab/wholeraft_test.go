@@ -24,7 +24,8 @@ func TestWholeRaftFromStubToSolution(t *testing.T) {
 	lab := func(args string, wantErr error, want string) {
 		t.Helper()
 		var out strings.Builder
-		if err := Run(t.Context(), &out, strings.Fields("raft "+args)); !errors.Is(err, wantErr) || !strings.Contains(filepath.ToSlash(out.String()), want) {
+		if err := Run(t.Context(), &out, strings.Fields("raft "+args)); !errors.Is(err, wantErr) ||
+			!strings.Contains(filepath.ToSlash(out.String()), want) {
 			t.Fatalf("sim lab raft %s: %v, want %v and %q:\n%s", args, err, wantErr, want, &out)
 		}
 	}

@@ -231,7 +231,8 @@ func TestCheckAgreesWithBruteForce(t *testing.T) {
 		}
 	}
 	if numLinearizable < histories/10 || numLinearizable > histories*9/10 || numWithUnknown < histories/5 {
-		t.Errorf("of %d histories, %d are linearizable and %d have unknown operations; want a more balanced mix", histories, numLinearizable, numWithUnknown)
+		t.Errorf("of %d histories, %d are linearizable and %d have unknown operations; want a more balanced mix",
+			histories, numLinearizable, numWithUnknown)
 	}
 	t.Logf("%d of %d are linearizable, %d have unknown operations", numLinearizable, histories, numWithUnknown)
 }
@@ -256,7 +257,8 @@ func TestRemoveOpsPreservesLinearizability(t *testing.T) {
 			continue
 		}
 		if tried++; !bruteForce(rest) {
-			t.Fatalf("after removing %v, this history is not linearizable:\n%s\nbut the full history is:\n%s", marked, draw(rest), draw(ops))
+			t.Fatalf("after removing %v, this history is not linearizable:\n%s\nbut the full history is:\n%s",
+				marked, draw(rest), draw(ops))
 		}
 	}
 	if tried < 1000 {

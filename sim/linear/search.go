@@ -183,7 +183,8 @@ func (s *search) markDone(c config, slot int) config {
 func pruneDominated(cs []config) []config {
 	slices.SortFunc(cs, func(a, b config) int {
 		return cmp.Or(cmp.Compare(a.done, b.done), cmp.Compare(a.version, b.version), cmp.Compare(a.floor, b.floor),
-			cmp.Compare(a.used.puts, b.used.puts), cmp.Compare(a.used.deletes, b.used.deletes), cmp.Compare(a.used.creates, b.used.creates))
+			cmp.Compare(a.used.puts, b.used.puts), cmp.Compare(a.used.deletes, b.used.deletes),
+			cmp.Compare(a.used.creates, b.used.creates))
 	})
 	kept := cs[:0]
 	groupStart := 0 // start of the group with the same done set and version
@@ -201,7 +202,8 @@ func pruneDominated(cs []config) []config {
 // dominatedBy reports whether c is no better than d. Both must have the same done set
 // and version.
 func (c config) dominatedBy(d config) bool {
-	return c.floor >= d.floor && c.used.puts >= d.used.puts && c.used.deletes >= d.used.deletes && c.used.creates >= d.used.creates
+	return c.floor >= d.floor && c.used.puts >= d.used.puts &&
+		c.used.deletes >= d.used.deletes && c.used.creates >= d.used.creates
 }
 
 // bitSet is a set of small integers, eight per byte. It has no trailing zero bytes, so

@@ -31,7 +31,8 @@ func (s *State) applyCatalog(c catalog.Command) Status {
 func (s *State) register(r catalog.Registration) Status {
 	node := foldCase(r.Node.Node)
 	lacksService := func(c catalog.Check) bool {
-		return c.ServiceID != "" && s.services[newRowKey(node, c.ServiceID)] == nil && (r.Service == nil || r.Service.ID != c.ServiceID)
+		return c.ServiceID != "" && s.services[newRowKey(node, c.ServiceID)] == nil &&
+			(r.Service == nil || r.Service.ID != c.ServiceID)
 	}
 	if r.Validate() != nil || slices.ContainsFunc(r.Checks, lacksService) {
 		return Refused
@@ -65,7 +66,10 @@ func (s *State) register(r catalog.Registration) Status {
 // did.
 func (s *State) putNode(n catalog.Node) bool {
 	sameName := cmp.Or(s.nodes[foldCase(n.Node)], &catalog.Node{Node: n.Node})
-	n.Node, n.ID, n.CreateIndex, n.ModifyIndex = sameName.Node, cmp.Or(n.ID, sameName.ID), sameName.CreateIndex, sameName.ModifyIndex
+	n.Node = sameName.Node
+	n.ID = cmp.Or(n.ID, sameName.ID)
+	n.CreateIndex = sameName.CreateIndex
+	n.ModifyIndex = sameName.ModifyIndex
 	sameID := s.nodeWithID(n.ID)
 	renamed := sameID != nil && sameID != sameName
 	switch {
@@ -106,7 +110,8 @@ func (s *State) alive(n *catalog.Node) bool {
 
 func (s *State) putCheck(node string, c catalog.Check) {
 	key := newRowKey(node, c.CheckID)
-	old, service := cmp.Or(s.checks[key], &catalog.Check{}), cmp.Or(s.services[newRowKey(node, c.ServiceID)], &catalog.Service{})
+	old := cmp.Or(s.checks[key], &catalog.Check{})
+	service := cmp.Or(s.services[newRowKey(node, c.ServiceID)], &catalog.Service{})
 	c.Node, c.ServiceName, c.ServiceTags = s.nodes[node].Node, service.Service, service.Tags
 	c.CreateIndex, c.ModifyIndex = old.CreateIndex, old.ModifyIndex
 	from := old.Status
@@ -180,7 +185,8 @@ func (s *State) setQuery(op catalog.Op, q catalog.Query) Status {
 	id := foldCase(q.ID)
 	old := s.queries[id]
 	collides := func(other string, o *catalog.Query) bool {
-		sameName := foldCase(o.Name) == foldCase(q.Name) && (q.Name != "" || q.Template.Type != "" && o.Template.Type != "")
+		sameName := foldCase(o.Name) == foldCase(q.Name) &&
+			(q.Name != "" || q.Template.Type != "" && o.Template.Type != "")
 		nameIsID := foldCase(q.Name) == other || old == nil && foldCase(o.Name) == id
 		return other != id && (sameName || nameIsID)
 	}
@@ -212,7 +218,8 @@ func (s *State) resolve(idOrName string) *catalog.Query {
 		switch isTemplate := q.Template.Type != ""; {
 		case !isTemplate && foldCase(q.Name) == foldCase(idOrName):
 			return q
-		case isTemplate && strings.HasPrefix(foldCase(idOrName), foldCase(q.Name)) && (best == nil || len(q.Name) > len(best.Name)):
+		case isTemplate && strings.HasPrefix(foldCase(idOrName), foldCase(q.Name)) &&
+			(best == nil || len(q.Name) > len(best.Name)):
 			best = q
 		}
 	}
@@ -223,7 +230,8 @@ func (s *State) resolve(idOrName string) *catalog.Query {
 	if best.Template.Regexp == afterHyphenRegexp {
 		_, group, _ = strings.Cut(idOrName, "-")
 	}
-	expand := strings.NewReplacer("${name.full}", idOrName, "${name.prefix}", best.Name, "${name.suffix}", idOrName[len(best.Name):], "${match(1)}", group).Replace
+	expand := strings.NewReplacer("${name.full}", idOrName, "${name.prefix}", best.Name,
+		"${name.suffix}", idOrName[len(best.Name):], "${match(1)}", group).Replace
 	q := *best
 	q.Service.Service, q.Service.Tags = expand(q.Service.Service), nil
 	for _, tag := range best.Service.Tags {
@@ -241,7 +249,8 @@ const afterHyphenRegexp = "-(.*)"
 func (s *State) selectInstances(q catalog.ServiceQuery) []catalog.Instance {
 	return filter(s.instances(q.Service), func(i catalog.Instance) bool {
 		fails := func(c *catalog.Check) bool {
-			return (c.Status == catalog.Critical || c.Status == catalog.Warning && q.OnlyPassing) && !slices.Contains(q.IgnoreCheckIDs, c.CheckID)
+			return (c.Status == catalog.Critical || c.Status == catalog.Warning && q.OnlyPassing) &&
+				!slices.Contains(q.IgnoreCheckIDs, c.CheckID)
 		}
 		has := func(tag string) bool {
 			return slices.ContainsFunc(i.Service.Tags, func(t string) bool { return foldCase(t) == foldCase(tag) })

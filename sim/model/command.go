@@ -56,8 +56,13 @@ func Decode(b []byte) (c Command, ok bool) {
 }
 
 var (
-	kvOpNames      = []string{"set", "cas", "delete", "delete-cas", "delete-tree", "reap", "acquire", "release", "create session", "destroy session", "end lock-delay"}
-	catalogOpNames = []string{"register", "deregister", "reap", "locate", "create query", "update query", "delete query"}
+	kvOpNames = []string{
+		"set", "cas", "delete", "delete-cas", "delete-tree", "reap", "acquire",
+		"release", "create session", "destroy session", "end lock-delay",
+	}
+	catalogOpNames = []string{
+		"register", "deregister", "reap", "locate", "create query", "update query", "delete query",
+	}
 )
 
 // String returns the operation and all fields that are set.
@@ -131,7 +136,9 @@ func enclose(open string, parts []string, end string) string {
 // then restore it.
 func Restore(id uint64, backup []byte, chunkSize int) (commands [][]byte) {
 	for offset := 0; offset < len(backup); offset += chunkSize {
-		commands = append(commands, state.BackupChunkCommand(id, uint64(offset), backup[offset:min(offset+chunkSize, len(backup))]))
+		commands = append(commands, state.BackupChunkCommand(id, uint64(offset),
+			backup[offset:min(offset+chunkSize, len(backup))]))
 	}
-	return append(commands, state.CompleteBackupCommand(id, uint64(len(backup)), sha256.Sum256(backup)), state.MergeBackupCommand(id, state.RestoreTarget{}))
+	return append(commands, state.CompleteBackupCommand(id, uint64(len(backup)), sha256.Sum256(backup)),
+		state.MergeBackupCommand(id, state.RestoreTarget{}))
 }

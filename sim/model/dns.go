@@ -25,34 +25,41 @@ func dnsReads() []Read {
 	services := []string{"api", "Blue.API", "cache"}
 	for _, qtype := range []uint16{wire.TypeA, wire.TypeAAAA, wire.TypeSRV} {
 		label := "DNS, " + wire.TypeToString[qtype]
-		addReads(reads, label+" of the service", Never, services, query(qtype, ".service.consul."), func(s *State, name string) []string {
+		addReads(reads, label+" of the service", Never, services, query(qtype,
+			".service.consul."), func(s *State, name string) []string {
 			wanted := catalog.ServiceQuery{Service: name}
 			if tag, service, ok := strings.Cut(name, "."); ok {
 				wanted = catalog.ServiceQuery{Service: service, Tags: []string{tag}}
 			}
 			return serviceResponse(qtype, s.selectInstances(wanted))
 		})
-		addReads(reads, label+" of the node", Never, nodeNames[:1], query(qtype, ".node.consul."), func(s *State, name string) []string {
+		addReads(reads, label+" of the node", Never, nodeNames[:1], query(qtype,
+			".node.consul."), func(s *State, name string) []string {
 			if n := s.nodes[foldCase(name)]; n != nil {
 				return noErrorResponse(addressRecords(qtype, n.Address))
 			}
 			return nxdomain
 		})
 	}
-	addReads(reads, "DNS, SRV of", Never, []string{"_api._tcp.service", "_api._blue.service.dc1", "api.service.dc1"}, query(wire.TypeSRV, ".consul."), func(s *State, name string) []string {
-		wanted := catalog.ServiceQuery{Service: "api"}
-		if strings.Contains(name, "blue") {
-			wanted.Tags = []string{"blue"}
-		}
-		return serviceResponse(wire.TypeSRV, s.selectInstances(wanted))
-	})
-	addReads(reads, "DNS, TXT of the node", Never, nodeNames[:1], query(wire.TypeTXT, ".node.dc1.consul."), func(s *State, name string) []string {
+	addReads(reads, "DNS, SRV of", Never, []string{"_api._tcp.service", "_api._blue.service.dc1", "api.service.dc1"},
+		query(wire.TypeSRV, ".consul."), func(s *State, name string) []string {
+			wanted := catalog.ServiceQuery{Service: "api"}
+			if strings.Contains(name, "blue") {
+				wanted.Tags = []string{"blue"}
+			}
+			return serviceResponse(wire.TypeSRV, s.selectInstances(wanted))
+		})
+	addReads(reads, "DNS, TXT of the node", Never, nodeNames[:1], query(wire.TypeTXT,
+		".node.dc1.consul."), func(s *State, name string) []string {
 		if n := s.nodes[foldCase(name)]; n != nil {
-			return noErrorResponse(mapSlice(sortedKeys(n.Meta), func(key string) string { return fmt.Sprintf("%q", key+"="+n.Meta[key]) }))
+			return noErrorResponse(mapSlice(sortedKeys(n.Meta), func(key string) string {
+				return fmt.Sprintf("%q", key+"="+n.Meta[key])
+			}))
 		}
 		return nxdomain
 	})
-	addReads(reads, "DNS, SRV of the query", Never, []string{"geo", "geo-api"}, query(wire.TypeSRV, ".query.consul."), func(s *State, name string) []string {
+	addReads(reads, "DNS, SRV of the query", Never, []string{"geo", "geo-api"}, query(wire.TypeSRV,
+		".query.consul."), func(s *State, name string) []string {
 		if found := s.resolve(name); found != nil {
 			return serviceResponse(wire.TypeSRV, s.selectInstances(found.Service))
 		}
@@ -91,7 +98,8 @@ func serviceResponse(qtype uint16, instances []catalog.Instance) []string {
 	for _, i := range instances {
 		ip, weight := cmp.Or(i.Service.Address, i.Node.Address), i.Service.Weights.Passing
 		checkStatuses := mapSlice(i.Checks, func(c *catalog.Check) string { return c.Status })
-		if slices.Contains(checkStatuses, catalog.Warning) && !slices.Contains(checkStatuses, catalog.Critical) { // a critical instance appears only if a query ignores that check
+		if slices.Contains(checkStatuses, catalog.Warning) && !slices.Contains(checkStatuses, catalog.Critical) {
+			// a critical instance appears only if a query ignores that check
 			weight = i.Service.Weights.Warning
 		}
 		if qtype == wire.TypeSRV {
@@ -125,7 +133,9 @@ func dig(c *catalog.State, name string, qtype uint16) []string {
 		if !ok {
 			return data(rr)
 		}
-		glue := filter(m.Extra, func(rr wire.RR) bool { return rr.Header().Name == srv.Target && rr.Header().Rrtype != wire.TypeTXT })
+		glue := filter(m.Extra, func(rr wire.RR) bool {
+			return rr.Header().Name == srv.Target && rr.Header().Rrtype != wire.TypeTXT
+		})
 		return fmt.Sprintf("%s port %d weight %d", strings.Join(mapSlice(glue, data), ","), srv.Port, srv.Weight)
 	})
 	return append([]string{wire.RcodeToString[m.Rcode]}, noErrorResponse(found)[1:]...)
@@ -146,12 +156,16 @@ func (s dnsSource) ByAddress(_ context.Context, _ string, ip netip.Addr) (dns.Ad
 	return dns.AddressOwners{Nodes: first(s.NodesByAddress(ip, nil)), Services: s.ServicesByAddress(ip)}, nil
 }
 
-func (s dnsSource) Query(_ context.Context, rng *rand.Rand, _, name string, origin catalog.QuerySource) (*dns.QueryAnswer, error) {
+func (s dnsSource) Query(
+	_ context.Context, rng *rand.Rand, _, name string, origin catalog.QuerySource,
+) (*dns.QueryAnswer, error) {
 	q, _, err := s.Resolve(name, nil)
 	if err != nil {
 		return nil, nil // there is no such query
 	}
-	return &dns.QueryAnswer{Service: q.Service.Service, DNS: q.DNS, Execution: s.Execute(q, origin, catalog.RemoteDatacenters{}, rng)}, nil
+	return &dns.QueryAnswer{
+		Service: q.Service.Service, DNS: q.DNS, Execution: s.Execute(q, origin, catalog.RemoteDatacenters{}, rng),
+	}, nil
 }
 
 func (dnsSource) Datacenters(context.Context) ([]string, error) { return []string{"dc1"}, nil }

@@ -95,7 +95,8 @@ func (g generator) pickSome(names ...string) (list []string) {
 }
 
 func (g generator) meta() map[string]string {
-	return pick(g, nil, nil, map[string]string{"rack": pick(g, "1", "2")}, map[string]string{"rack": "1", "os": "linux"})
+	return pick(g, nil, nil, map[string]string{"rack": pick(g, "1", "2")},
+		map[string]string{"rack": "1", "os": "linux"})
 }
 
 // nearIndex usually returns index, and sometimes 0 or an adjacent index, so that some
@@ -111,8 +112,10 @@ func (g generator) reapIndex() uint64 {
 
 func (g generator) keyCommand() *kv.Command {
 	c := &kv.Command{
-		Op:  pick(g, kv.OpSet, kv.OpSet, kv.OpCAS, kv.OpCAS, kv.OpDelete, kv.OpDeleteCAS, kv.OpAcquire, kv.OpAcquire, kv.OpAcquire, kv.OpRelease, kv.OpDeleteTree),
-		Key: pick(g, keyNames...), Value: pick(g, nil, []byte("1"), []byte("2")), Flags: pick[uint64](g, 0, 0, 1, 1<<63),
+		Op: pick(g, kv.OpSet, kv.OpSet, kv.OpCAS, kv.OpCAS, kv.OpDelete, kv.OpDeleteCAS,
+			kv.OpAcquire, kv.OpAcquire, kv.OpAcquire, kv.OpRelease, kv.OpDeleteTree),
+		Key: pick(g, keyNames...), Value: pick(g, nil, []byte("1"), []byte("2")),
+		Flags: pick[uint64](g, 0, 0, 1, 1<<63),
 	}
 	e, _ := g.view.KV.Get(c.Key, nil)
 	if e == nil {
@@ -142,15 +145,17 @@ func (g generator) sessionCommand() *kv.Command {
 		return &kv.Command{Op: kv.OpDelayOver, Key: pick(g, keyNames...), CAS: g.reapIndex()}
 	}
 	sess := &kv.Session{
-		ID: id, Name: maybe(g, 2, "job"), Node: pick(g, nodeNames...), Behavior: pick(g, kv.BehaviorRelease, kv.BehaviorDelete),
-		TTL: maybe(g, 2, 2*time.Second), LockDelay: pick(g, 0, 100*time.Millisecond, 2*time.Second),
+		ID: id, Name: maybe(g, 2, "job"), Node: pick(g, nodeNames...),
+		Behavior: pick(g, kv.BehaviorRelease, kv.BehaviorDelete),
+		TTL:      maybe(g, 2, 2*time.Second), LockDelay: pick(g, 0, 100*time.Millisecond, 2*time.Second),
 	}
 	for _, c := range first(g.view.Catalog.NodeChecks(sess.Node, nil)) {
 		switch g.IntN(4) {
 		case 0:
 			sess.NodeChecks = append(sess.NodeChecks, c.CheckID)
 		case 1:
-			sess.ServiceChecks = append(sess.ServiceChecks, kv.ServiceCheck{ID: c.CheckID, Namespace: maybe(g, 2, "default")})
+			sess.ServiceChecks = append(sess.ServiceChecks,
+				kv.ServiceCheck{ID: c.CheckID, Namespace: maybe(g, 2, "default")})
 		}
 	}
 	sess.NodeChecks = append(sess.NodeChecks, maybe(g, 10, g.pickSome(checkIDs...))...)
@@ -171,7 +176,8 @@ func (g generator) nodeCommand() *catalog.Command {
 		}
 		return c
 	case n < 8:
-		service, check := catalog.Deregistration{ServiceID: pick(g, serviceIDs...)}, catalog.Deregistration{CheckID: pick(g, checkIDs...)}
+		service := catalog.Deregistration{ServiceID: pick(g, serviceIDs...)}
+		check := catalog.Deregistration{CheckID: pick(g, checkIDs...)}
 		dereg := pick(g, service, service, check, check, catalog.Deregistration{})
 		dereg.Node = node
 		return &catalog.Command{Op: catalog.OpDeregister, Deregistration: dereg}
@@ -236,7 +242,9 @@ func (g generator) service(node string) *catalog.Service {
 		func() { v.Weights = catalog.Weights{Passing: 1 + g.IntN(3), Warning: g.IntN(2)} },
 		func() { v.EnableTagOverride = !v.EnableTagOverride },
 		func() {
-			v.TaggedAddresses = maybe(g, 2, map[string]catalog.ServiceAddress{"wan": {Address: pick(g, addresses...), Port: g.IntN(2)}})
+			v.TaggedAddresses = maybe(g, 2, map[string]catalog.ServiceAddress{
+				"wan": {Address: pick(g, addresses...), Port: g.IntN(2)},
+			})
 		})
 	return &v
 }
@@ -251,7 +259,9 @@ func (g generator) check(node string) catalog.Check {
 		c = *old
 	}
 	c.Node, c.ServiceName, c.ServiceTags, c.CreateIndex, c.ModifyIndex = "", "", nil, 0, 0
-	setStatus, setService := func() { c.Status = pick(g, statuses...) }, func() { c.ServiceID = pick(g, "", "i1", pick(g, serviceIDs...)) }
+	setStatus, setService := func() { c.Status = pick(g, statuses...) }, func() {
+		c.ServiceID = pick(g, "", "i1", pick(g, serviceIDs...))
+	}
 	g.edit(old != nil, setStatus, setStatus, setStatus, setService, setService,
 		func() { c.Name = pick(g, "disk", "load") },
 		func() { c.Notes = pick(g, "", "see the wiki") },
@@ -268,7 +278,9 @@ func (g generator) queryCommand() *catalog.Command {
 	if g.IntN(6) == 0 {
 		return &catalog.Command{Op: catalog.OpDeleteQuery, QueryID: id}
 	}
-	q, op := catalog.Query{Name: pick(g, queryNames...), Service: catalog.ServiceQuery{Service: "api"}}, catalog.OpCreateQuery
+	q, op := catalog.Query{
+		Name: pick(g, queryNames...), Service: catalog.ServiceQuery{Service: "api"},
+	}, catalog.OpCreateQuery
 	old, _ := g.view.Catalog.Query(id, nil)
 	if old != nil {
 		q, op = *old, catalog.OpUpdateQuery
@@ -280,8 +292,11 @@ func (g generator) queryCommand() *catalog.Command {
 		func() { q.Session = maybe(g, 2, pick(g, sessionIDs...)) },
 		func() { q.Token, q.DNS.TTL = maybe(g, 2, "secret"), maybe(g, 2, "10s") },
 		func() {
-			q.Template = catalog.QueryTemplate{Type: catalog.NamePrefixMatch, Regexp: maybe(g, 2, afterHyphenRegexp), RemoveEmptyTags: g.IntN(2) == 0}
-			s.Service, s.Tags = pick(g, "${name.suffix}", "${match(1)}", "${name.full}", "api"), maybe(g, 3, []string{pick(g, "${match(1)}", "!${name.prefix}")})
+			q.Template = catalog.QueryTemplate{
+				Type: catalog.NamePrefixMatch, Regexp: maybe(g, 2, afterHyphenRegexp), RemoveEmptyTags: g.IntN(2) == 0,
+			}
+			s.Service = pick(g, "${name.suffix}", "${match(1)}", "${name.full}", "api")
+			s.Tags = maybe(g, 3, []string{pick(g, "${match(1)}", "!${name.prefix}")})
 		},
 		func() { q.Template, s.Service = catalog.QueryTemplate{}, pick(g, serviceNames...) },
 		func() { s.OnlyPassing = !s.OnlyPassing },
@@ -319,7 +334,10 @@ func (g generator) txnOperation() state.Operation {
 		r.Checks = []catalog.Check{g.check(node)}
 	}
 	_, index := From(g.view).row(r)
-	return state.Operation{Verb: pick(g, state.VerbGet, state.VerbSet, state.VerbSet, state.VerbCAS, state.VerbDelete, state.VerbDeleteCAS), Row: &r, Index: g.nearIndex(index)}
+	return state.Operation{
+		Verb: pick(g, state.VerbGet, state.VerbSet, state.VerbSet, state.VerbCAS, state.VerbDelete,
+			state.VerbDeleteCAS), Row: &r, Index: g.nearIndex(index),
+	}
 }
 
 // CheckRoundTrip checks that a command survives a round trip through Encode and Decode. It

@@ -46,7 +46,9 @@ func (s *State) noteNode(eventType string, n *catalog.Node) {
 }
 
 func (s *State) noteService(eventType, node string, v *catalog.Service) {
-	s.changes.events = append(s.changes.events, state.HealthEvent{Type: eventType, Node: s.nodes[node].Node, ServiceID: v.ID, ServiceName: v.Service})
+	s.changes.events = append(s.changes.events, state.HealthEvent{
+		Type: eventType, Node: s.nodes[node].Node, ServiceID: v.ID, ServiceName: v.Service,
+	})
 }
 
 // noteCheck notes that c went from one status to another. An absent check has the status "".
@@ -94,7 +96,8 @@ type historyModel struct {
 // newHistoryModel returns a model with the history of a real state.
 func newHistoryModel(v *state.View) *historyModel {
 	return &historyModel{
-		recording: v.History.Recording(), tracked: trackedPrefixes(v), health: readHealth(v).byStream(), keys: readKeys(v).byStream(),
+		recording: v.History.Recording(), tracked: trackedPrefixes(v),
+		health: readHealth(v).byStream(), keys: readKeys(v).byStream(),
 		undoFrom: v.ClientIndex(), compared: v.ClientIndex(),
 	}
 }
@@ -109,7 +112,9 @@ func trackedPrefixes(v *state.View) map[string]uint64 {
 
 // trackedAt reports whether all keys under prefix have been tracked since the given index.
 func (h *historyModel) trackedAt(prefix string, index uint64) bool {
-	return slices.ContainsFunc(sortedKeys(h.tracked), func(p string) bool { return strings.HasPrefix(prefix, p) && h.tracked[p] <= index })
+	return slices.ContainsFunc(sortedKeys(h.tracked), func(p string) bool {
+		return strings.HasPrefix(prefix, p) && h.tracked[p] <= index
+	})
 }
 
 // begin starts a log entry.
@@ -138,7 +143,9 @@ func (h *historyModel) record(s *State) {
 			continue
 		}
 		if c.before != nil && len(h.keys[c.key]) == 0 {
-			h.keys.add(record{Index: c.before.ModifyIndex, Key: c.key, Flags: c.before.Flags, Value: string(c.before.Value)})
+			h.keys.add(record{
+				Index: c.before.ModifyIndex, Key: c.key, Flags: c.before.Flags, Value: string(c.before.Value),
+			})
 		}
 		r := h.stamp
 		if r.Key, r.Deleted, h.unchanged = c.key, c.after == nil, false; c.after != nil {

@@ -37,7 +37,9 @@ func (c *HistoryCommand) encode() []byte {
 func decodeHistoryCommand(command, payload []byte) *HistoryCommand {
 	r := wire.NewReader(payload)
 	r.Byte() // the operation
-	c := &HistoryCommand{Revert: state.Revert{Key: r.String(kv.MaxKey), Recurse: r.Bool(), To: r.Uvarint(), CAS: r.Uvarint()}}
+	c := &HistoryCommand{
+		Revert: state.Revert{Key: r.String(kv.MaxKey), Recurse: r.Bool(), To: r.Uvarint(), CAS: r.Uvarint()},
+	}
 	for _, c.Op = range historyOps {
 		if bytes.Equal(c.encode(), command) {
 			return c

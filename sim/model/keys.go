@@ -100,7 +100,9 @@ func (s *State) dependenciesHealthy(sess *kv.Session) bool {
 // invalidateUnhealthy invalidates the sessions whose node or checks are missing or
 // critical.
 func (s *State) invalidateUnhealthy() {
-	for _, sess := range selectRows(s.sessions, func(_ string, sess *kv.Session) bool { return !s.dependenciesHealthy(sess) }) {
+	for _, sess := range selectRows(s.sessions, func(_ string, sess *kv.Session) bool {
+		return !s.dependenciesHealthy(sess)
+	}) {
 		s.invalidate(sess)
 	}
 }

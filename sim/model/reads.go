@@ -59,7 +59,8 @@ type readList struct {
 }
 
 // addReads adds one read for each name.
-func addReads[A any](list *readList, label string, waits Waits, names []string, read func(*state.View, string, *radix.Waiter) (A, uint64), want func(*State, string) A) {
+func addReads[A any](list *readList, label string, waits Waits, names []string,
+	read func(*state.View, string, *radix.Waiter) (A, uint64), want func(*State, string) A) {
 	for _, name := range names {
 		list.all = append(list.all, Read{
 			Name: strings.TrimSpace(label + " " + name), Store: list.store, Waits: waits,
@@ -102,7 +103,9 @@ func keyReads() []Read {
 	addReads(reads, "the sessions of", Exactly, nodeNames,
 		func(v view, node string, w waiter) ([]*kv.Session, uint64) { return v.KV.NodeSessions(node, w) },
 		func(s *State, node string) []*kv.Session {
-			return selectRows(s.sessions, func(_ string, sess *kv.Session) bool { return foldCase(sess.Node) == foldCase(node) })
+			return selectRows(s.sessions, func(_ string, sess *kv.Session) bool {
+				return foldCase(sess.Node) == foldCase(node)
+			})
 		})
 	addReads(reads, "the locks of", Never, sessionIDs,
 		func(v view, id string, _ waiter) ([]string, uint64) { return v.KV.Held(id), 0 },
@@ -131,7 +134,9 @@ func nodeReads() []Read {
 			return v.Catalog.NodeByIDPrefix(prefix, w)
 		},
 		func(s *State, prefix string) *catalog.Node {
-			hasPrefix := func(_ string, n *catalog.Node) bool { return strings.HasPrefix(foldCase(n.ID), foldCase(prefix)) }
+			hasPrefix := func(_ string, n *catalog.Node) bool {
+				return strings.HasPrefix(foldCase(n.ID), foldCase(prefix))
+			}
 			if found := selectRows(s.nodes, hasPrefix); len(found) == 1 {
 				return found[0]
 			}
@@ -150,7 +155,9 @@ func nodeReads() []Read {
 			return v.Catalog.ChecksInState(status, w)
 		},
 		func(s *State, status string) []*catalog.Check {
-			return selectRows(s.checks, func(_ rowKey, c *catalog.Check) bool { return status == catalog.AnyState || c.Status == status })
+			return selectRows(s.checks, func(_ rowKey, c *catalog.Check) bool {
+				return status == catalog.AnyState || c.Status == status
+			})
 		})
 	addReads(reads, "the coordinates", Exactly, noArgs,
 		func(v view, _ string, w waiter) ([]*catalog.Coordinate, uint64) { return v.Catalog.Coordinates(w) },
@@ -174,14 +181,18 @@ func serviceReads() []Read {
 	addReads(reads, "the services with their tags", Exactly, noArgs,
 		func(v view, _ string, w waiter) ([][]string, uint64) {
 			tags, index := v.Catalog.Services(w)
-			return mapSlice(sortedKeys(tags), func(name string) []string { return append([]string{name}, tags[name]...) }), index
+			return mapSlice(sortedKeys(tags), func(name string) []string {
+				return append([]string{name}, tags[name]...)
+			}), index
 		},
 		func(s *State, _ string) [][]string {
 			tags := map[string][]string{}
 			for _, v := range selectRows(s.services, nil) {
 				tags[v.Service] = append(tags[v.Service], v.Tags...)
 			}
-			return mapSlice(sortedKeys(tags), func(name string) []string { return append([]string{name}, sortedSet(tags[name])...) })
+			return mapSlice(sortedKeys(tags), func(name string) []string {
+				return append([]string{name}, sortedSet(tags[name])...)
+			})
 		})
 	addReads(reads, "the instances of", Exactly, serviceNames,
 		func(v view, name string, w waiter) ([]catalog.Instance, uint64) { return v.Catalog.Instances(name, w) },
@@ -189,7 +200,9 @@ func serviceReads() []Read {
 	addReads(reads, "all instances", Exactly, noArgs,
 		func(v view, _ string, w waiter) ([]catalog.Instance, uint64) { return v.Catalog.AllInstances(w) },
 		func(s *State, _ string) []catalog.Instance {
-			names := mapSlice(selectRows(s.services, nil), func(v *catalog.Service) string { return foldCase(v.Service) })
+			names := mapSlice(selectRows(s.services, nil), func(v *catalog.Service) string {
+				return foldCase(v.Service)
+			})
 			return slices.Concat(mapSlice(sortedSet(names), s.instances)...)
 		})
 	addReads(reads, "the checks of the service", Exactly, serviceNames,
@@ -229,7 +242,8 @@ func queryReads() []Read {
 			if err != nil {
 				return nil, 0
 			}
-			return From(v).describeRanking(found, v.Catalog.Execute(found, catalog.QuerySource{}, catalog.RemoteDatacenters{}, newFixedRand()).Instances, false), 0
+			return From(v).describeRanking(found, v.Catalog.Execute(found, catalog.QuerySource{},
+				catalog.RemoteDatacenters{}, newFixedRand()).Instances, false), 0
 		},
 		func(s *State, name string) []string {
 			found := s.resolve(name)

@@ -60,7 +60,8 @@ func (r *Replay) Step(command []byte, v *state.View, result state.Result) *Probl
 	// Watch.See is strict only for a single simple command. A transaction may undo its
 	// own change, and a reap raises the indexes of empty results.
 	single := c.KV != nil && c.KV.Op != kv.OpReap || c.Catalog != nil && c.Catalog.Op != catalog.OpReap
-	p := cmp.Or(r.compareReads(v.Index), r.watch.See(v, single), r.mirror.sync(v), r.checkHistory(before, c.History != nil))
+	p := cmp.Or(r.compareReads(v.Index), r.watch.See(v, single), r.mirror.sync(v),
+		r.checkHistory(before, c.History != nil))
 	if p != nil {
 		p.Text += "; the last command was " + c.String()
 	}
@@ -77,7 +78,8 @@ func (r *Replay) checkHistory(before *state.View, now bool) *Problem {
 	h, v := r.history, r.view
 	h.record(r.model)
 	h.unchanged = h.unchanged && v.History == before.History
-	if due := now || v.Index%historyStride == 0 || v.History.Limits() != state.DefaultHistoryLimits; due && !h.unchanged {
+	if due := now || v.Index%historyStride == 0 ||
+		v.History.Limits() != state.DefaultHistoryLimits; due && !h.unchanged {
 		return h.compare(v, true)
 	}
 	return nil
@@ -165,8 +167,11 @@ func (s *State) restoreQuery(q *catalog.Query) {
 // neededBySession reports whether a session on n would be invalid on the backup's
 // version of that node, where a check may belong to another machine or service.
 func (s *State) neededBySession(n *catalog.Node, saved *State) bool {
-	for _, sess := range selectRows(s.sessions, func(_ string, sess *kv.Session) bool { return foldCase(sess.Node) == foldCase(n.Node) }) {
-		if !saved.dependenciesHealthy(sess) || !saved.isExternal(n.Node, nil) || saved.nodes[foldCase(n.Node)].ID != n.ID {
+	for _, sess := range selectRows(s.sessions, func(_ string, sess *kv.Session) bool {
+		return foldCase(sess.Node) == foldCase(n.Node)
+	}) {
+		if !saved.dependenciesHealthy(sess) || !saved.isExternal(n.Node, nil) ||
+			saved.nodes[foldCase(n.Node)].ID != n.ID {
 			return true
 		}
 		for _, id := range sess.Checks() {
@@ -192,7 +197,11 @@ func (s *State) restoredTables() []any {
 			n.Node, n.CreateIndex, n.ModifyIndex = foldCase(n.Node), 0, 0
 			return n
 		}),
-		mapSlice(selectRows(s.services, nil), func(p *catalog.Service) catalog.Service { v := *p; v.CreateIndex, v.ModifyIndex = 0, 0; return v }),
+		mapSlice(selectRows(s.services, nil), func(p *catalog.Service) catalog.Service {
+			v := *p
+			v.CreateIndex, v.ModifyIndex = 0, 0
+			return v
+		}),
 		mapSlice(selectRows(s.checks, nil), func(p *catalog.Check) catalog.Check {
 			c := *p
 			c.Node, c.CreateIndex, c.ModifyIndex = foldCase(c.Node), 0, 0
@@ -230,12 +239,14 @@ func (m *keyMirror) sync(v *state.View) *Problem {
 	}
 	for _, e := range append(changes.Added, changes.Updated...) {
 		if equivalent(m.keys[e.Key], e) {
-			return newProblem(WrongAnswer, "the changes since index %d include %s, which has not changed", since, summarize(e))
+			return newProblem(WrongAnswer, "the changes since index %d include %s, which has not changed",
+				since, summarize(e))
 		}
 		m.keys[e.Key] = e
 	}
 	if got, want := selectRows(m.keys, nil), first(v.KV.List(prefix, nil)); !equivalent(got, want) {
-		return newProblem(WrongAnswer, "applying the changes since index %d gives %s, want %s", since, summarize(got), summarize(want))
+		return newProblem(WrongAnswer, "applying the changes since index %d gives %s, want %s",
+			since, summarize(got), summarize(want))
 	}
 	return nil
 }

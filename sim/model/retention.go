@@ -27,9 +27,11 @@ type record struct {
 
 func (r record) String() string {
 	if e := r.Event; r.Key == "" {
-		return fmt.Sprintf("{%d: %s, %s, %q to %q, output %q, by %q}", r.Index, e.Type, r.subject(), e.From, e.To, e.Output, r.Accessor)
+		return fmt.Sprintf("{%d: %s, %s, %q to %q, output %q, by %q}",
+			r.Index, e.Type, r.subject(), e.From, e.To, e.Output, r.Accessor)
 	}
-	return fmt.Sprintf("{%d: %s=%.20q, flags %d, deleted %v, by %q}", r.Index, r.Key, r.Value, r.Flags, r.Deleted, r.Accessor)
+	return fmt.Sprintf("{%d: %s=%.20q, flags %d, deleted %v, by %q}",
+		r.Index, r.Key, r.Value, r.Flags, r.Deleted, r.Accessor)
 }
 
 // subject returns the name that a truncation uses for the record's stream.
@@ -69,7 +71,8 @@ func minSize(records []record) int {
 	data := 0
 	for _, r := range records {
 		e := r.Event
-		data += len(r.Accessor) + len(r.Value) + len(e.Node) + len(e.ServiceID) + len(e.ServiceName) + len(e.CheckID) + len(e.CheckName) + len(e.From) + len(e.To) + len(e.Output)
+		data += len(r.Accessor) + len(r.Value) + len(e.Node) + len(e.ServiceID) + len(e.ServiceName) + len(e.CheckID) +
+			len(e.CheckName) + len(e.From) + len(e.To) + len(e.Output)
 	}
 	return history.Size("", len(records), data)
 }
@@ -104,7 +107,10 @@ func readKeys(v *state.View) realLog {
 	_, size := v.History.Bytes()
 	l := realLog{make([]record, 0, len(h.Versions)), h.Truncated, v.History.Limits().Keys, size}
 	for _, k := range slices.Backward(h.Versions) {
-		l.records = append(l.records, record{Index: k.Index, Time: k.Time, Accessor: k.AccessorID, Key: k.Key, Value: string(k.Value), Flags: k.Flags, Deleted: k.Deleted})
+		l.records = append(l.records, record{
+			Index: k.Index, Time: k.Time, Accessor: k.AccessorID, Key: k.Key,
+			Value: string(k.Value), Flags: k.Flags, Deleted: k.Deleted,
+		})
 	}
 	return l
 }
@@ -133,11 +139,13 @@ func (l realLog) reportsLoss(r record) bool {
 // reported.
 func (h *historyModel) compare(v *state.View, strict bool) *Problem {
 	if got := trackedPrefixes(v); v.History.Recording() != h.recording || !maps.Equal(got, h.tracked) {
-		return newProblem(WrongHistory, "recording = %v with the prefixes %v, want %v with %v", v.History.Recording(), got, h.recording, h.tracked)
+		return newProblem(WrongHistory, "recording = %v with the prefixes %v, want %v with %v",
+			v.History.Recording(), got, h.recording, h.tracked)
 	}
 	health, keys := readHealth(v), readKeys(v)
 	p := cmp.Or(h.compareLog(&h.health, health, strict), h.compareLog(&h.keys, keys, true))
-	for _, r := range slices.Concat(health.records[max(len(health.records)-1, 0):], keys.records[max(len(keys.records)-1, 0):]) {
+	for _, r := range slices.Concat(health.records[max(len(health.records)-1, 0):],
+		keys.records[max(len(keys.records)-1, 0):]) {
 		if r.Index > h.compared && r.Time.After(h.clock) {
 			h.clock = r.Time
 		}
@@ -153,14 +161,17 @@ func (h *historyModel) compareLog(model *streams, l realLog, strict bool) *Probl
 	for _, name := range sortedKeys(got) {
 		g, w := got[name], want[name]
 		if len(g) > len(w) || !slices.EqualFunc(g, w[len(w)-len(g):], h.matches) {
-			return newProblem(WrongHistory, "the history of %s ends with %v, want %v", g[0].subject(), g[max(len(g)-3, 0):], w[max(len(w)-3, 0):])
+			return newProblem(WrongHistory, "the history of %s ends with %v, want %v",
+				g[0].subject(), g[max(len(g)-3, 0):], w[max(len(w)-3, 0):])
 		}
 		if total += minSize(g); len(g) > l.limits.Records || len(g) > 1 && minSize(g) > l.limits.StreamBytes {
-			return newProblem(WrongHistory, "%s has %d records of at least %d bytes, but the limits are %+v", g[0].subject(), len(g), minSize(g), l.limits)
+			return newProblem(WrongHistory, "%s has %d records of at least %d bytes, but the limits are %+v",
+				g[0].subject(), len(g), minSize(g), l.limits)
 		}
 	}
 	if total > l.bytes || l.bytes > l.limits.TotalBytes {
-		return newProblem(WrongHistory, "the history counts %d bytes and holds at least %d, but the limit is %d", l.bytes, total, l.limits.TotalBytes)
+		return newProblem(WrongHistory, "the history counts %d bytes and holds at least %d, but the limit is %d",
+			l.bytes, total, l.limits.TotalBytes)
 	}
 	e := eviction{before: want, after: got, limits: l.limits, now: h.latest}
 	for _, name := range sortedKeys(want) {
@@ -220,7 +231,8 @@ func (e *eviction) whyUnjustified(records []record) string {
 	if r.Key != "" && len(records) > 1 {
 		agesFrom = records[1].Time // a version ages once it is replaced
 	}
-	if len(records) > e.limits.Records || len(records) > 1 && maxSize(records) > e.limits.StreamBytes || e.now.Sub(agesFrom) > e.limits.Age {
+	if len(records) > e.limits.Records || len(records) > 1 && maxSize(records) > e.limits.StreamBytes ||
+		e.now.Sub(agesFrom) > e.limits.Age {
 		return ""
 	}
 	if e.groupsBefore == nil {
@@ -261,8 +273,10 @@ func groupSizes(s streams, size func([]record) int) map[string]int {
 func compareHistories(got, want *state.View) *Problem {
 	for _, read := range []func(*state.View) realLog{readHealth, readKeys} {
 		g, w := read(got), read(want)
-		if !slices.Equal(g.records, w.records) || !slices.Equal(g.truncated, w.truncated) || g.limits != w.limits || g.bytes != w.bytes {
-			return newProblem(WrongHistory, "the history has %d records in %d bytes and the truncations %s, but a replay of the log gives %d in %d and %s",
+		if !slices.Equal(g.records, w.records) || !slices.Equal(g.truncated, w.truncated) ||
+			g.limits != w.limits || g.bytes != w.bytes {
+			return newProblem(WrongHistory,
+				"the history has %d records in %d bytes and the truncations %s, but a replay of the log gives %d in %d and %s",
 				len(g.records), g.bytes, summarize(g.truncated), len(w.records), w.bytes, summarize(w.truncated))
 		}
 	}

@@ -153,7 +153,9 @@ func (s *State) applyKeyOp(op state.Operation) (results []state.OpResult, ok boo
 	key := op.Entry.Key
 	e := s.keys[key]
 	write := func(o kv.Op) bool {
-		return s.applyKV(kv.Command{Op: o, Key: key, Value: op.Entry.Value, Flags: op.Entry.Flags, CAS: op.Index, Session: op.Entry.Session}) == Done
+		return s.applyKV(kv.Command{
+			Op: o, Key: key, Value: op.Entry.Value, Flags: op.Entry.Flags, CAS: op.Index, Session: op.Entry.Session,
+		}) == Done
 	}
 	switch op.Verb {
 	case state.VerbGet:

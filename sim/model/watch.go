@@ -75,13 +75,17 @@ func (w *Watch) See(v *state.View, single bool) *Problem {
 		changed, strict := !equivalent(prev.result, cur.result), single && q.Waits == Exactly
 		switch {
 		case changed && !woken:
-			return newProblem(NotWoken, "%s: the result changed from %s to %s, but the query was not woken", q.Name, summarize(prev.result), summarize(cur.result))
+			return newProblem(NotWoken, "%s: the result changed from %s to %s, but the query was not woken",
+				q.Name, summarize(prev.result), summarize(cur.result))
 		// A changed result needs a new index. An index must never decrease or exceed
 		// that of the state. If strict is set, an unchanged result must keep its index.
-		case changed && cur.index <= before.ClientIndex(), cur.index < prev.index, cur.index > v.ClientIndex(), strict && !changed && cur.index != prev.index:
-			return newProblem(WrongIndex, "%s: the index went from %d to %d, and the result from %s to %s", q.Name, prev.index, cur.index, summarize(prev.result), summarize(cur.result))
+		case changed && cur.index <= before.ClientIndex(), cur.index < prev.index, cur.index > v.ClientIndex(),
+			strict && !changed && cur.index != prev.index:
+			return newProblem(WrongIndex, "%s: the index went from %d to %d, and the result from %s to %s",
+				q.Name, prev.index, cur.index, summarize(prev.result), summarize(cur.result))
 		case strict && !changed && woken:
-			return newProblem(SpuriousWakeup, "%s: the query was woken, but the result is still %s", q.Name, summarize(cur.result))
+			return newProblem(SpuriousWakeup, "%s: the query was woken, but the result is still %s",
+				q.Name, summarize(cur.result))
 		}
 	}
 	return nil

@@ -28,7 +28,8 @@ func (r *randomScenario) addServices(rng *rand.Rand) {
 	if rng.IntN(4) == 0 { // rename a node directly in the catalog, bypassing the agents
 		t := kernel.Uniform(rng, faultsBegin, 10*time.Second)
 		r.at(t, "catalog-register tea web node-id=4f1c address=192.0.2.7")
-		r.at(t+kernel.Uniform(rng, time.Second, 9*time.Second), "catalog-register cup web node-id=4f1c address=192.0.2.7")
+		r.at(t+kernel.Uniform(rng, time.Second, 9*time.Second),
+			"catalog-register cup web node-id=4f1c address=192.0.2.7")
 	}
 	if r.agents == 0 || rng.IntN(2) == 0 {
 		return

@@ -20,7 +20,8 @@ const wanFaultsStart = 15 * time.Second
 func (r *randomScenario) datacenterRun() {
 	r.line("datacenters 3 servers=%d", pick(r, 1, 3, 3))
 	for _, pair := range datacenterPairs {
-		r.line("link %s delay=%dms jitter=%dms loss=%d%%", pair, 5+r.rand.IntN(95), 1+r.rand.IntN(10), pick(r, 0, 0, 1, 5))
+		r.line("link %s delay=%dms jitter=%dms loss=%d%%",
+			pair, 5+r.rand.IntN(95), 1+r.rand.IntN(10), pick(r, 0, 0, 1, 5))
 	}
 	for _, dc := range datacenterNames {
 		r.line("expect leader in %s within 30s", dc)

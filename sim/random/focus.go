@@ -25,7 +25,9 @@ const (
 )
 
 // Focuses lists the name of each Focus, in order.
-var Focuses = []string{"all", "raft", "swim", "kv", "catalog", "locks", "datacenters", "access", "long", "stores", "routine"}
+var Focuses = []string{
+	"all", "raft", "swim", "kv", "catalog", "locks", "datacenters", "access", "long", "stores", "routine",
+}
 
 // focusCycle is the cycle of 25 focuses that consecutive seeds use when the search has
 // no focus, so that even a short search covers everything. The expensive focuses are

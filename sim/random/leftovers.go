@@ -20,7 +20,8 @@ func (r *randomScenario) leftoverRun(seed uint64) {
 	r.line("network delay=%dms jitter=%dms", r.rand.IntN(3), 1+r.rand.IntN(10))
 	r.line("expect leader within 60s")
 	r.line("replay all all rate=%d%%", pick(r, 10, 30, 60))
-	r.line("clients 3 keys=3 think=%dms size=%d mix=put:4,get:1,consistent:2,stale:1", pick(r, 50, 100), pick(r, 16, 600))
+	r.line("clients 3 keys=3 think=%dms size=%d mix=put:4,get:1,consistent:2,stale:1",
+		pick(r, 50, 100), pick(r, 16, 600))
 	for t := faultsBegin; t < faultsEnd; {
 		switch r.rand.IntN(5) {
 		case 0:
@@ -77,7 +78,8 @@ func (r *randomScenario) deposeRepeatedly(t time.Duration) time.Duration {
 // during later ones.
 func (r *randomScenario) delayVotes(t time.Duration) time.Duration {
 	for i := range 2 + r.rand.IntN(3) {
-		r.at(t, "when any campaigns #%d: clog all -> it for %v", i+1, r.randomDuration(200*time.Millisecond, time.Second))
+		r.at(t, "when any campaigns #%d: clog all -> it for %v",
+			i+1, r.randomDuration(200*time.Millisecond, time.Second))
 	}
 	r.at(t, "clog leader -> all for %v", r.randomDuration(400*time.Millisecond, time.Second))
 	return t + r.randomDuration(1500*time.Millisecond, 3*time.Second)

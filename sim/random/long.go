@@ -46,7 +46,10 @@ func (r *randomScenario) editRun() {
 	r.line("network delay=%dms jitter=%dms", r.rand.IntN(10), 1+r.rand.IntN(40))
 	r.line("expect members 5 alive within 90s")
 	r.line("lookups 1 think=1s queries=1")
-	o := &operator{randomScenario: r, now: 10 * time.Second, minEditInterval: 100 * time.Millisecond, editsCatalog: true, registered: map[string]bool{}}
+	o := &operator{
+		randomScenario: r, now: 10 * time.Second, minEditInterval: 100 * time.Millisecond,
+		editsCatalog: true, registered: map[string]bool{},
+	}
 	for o.now < time.Minute {
 		o.addEdits(r.randomDuration(2*time.Second, 10*time.Second), "")
 		o.addOutage(20 * time.Second)
@@ -110,7 +113,8 @@ func (o *operator) randomEdit(host string) string {
 	switch choice := r.rand.IntN(12); {
 	case choice < 2 || !o.registered[instance]:
 		o.registered[instance] = true
-		return fmt.Sprintf("register %s id=%s %s", host+" "+pick(r, "web", "web", "web", "db"), id, o.randomDefinition(id))
+		return fmt.Sprintf("register %s id=%s %s",
+			host+" "+pick(r, "web", "web", "web", "db"), id, o.randomDefinition(id))
 	case choice == 10:
 		return fmt.Sprintf("reload %s services=%d", host, r.rand.IntN(3))
 	case choice == 11 && o.editsCatalog:
@@ -134,6 +138,9 @@ func (o *operator) randomEdit(host string) string {
 // check. At most one other option is set, so two definitions usually differ in a single
 // field.
 func (o *operator) randomDefinition(id string) string {
-	check := map[string]string{"e1": "every=2s", "e2": "every=1s failures=3 warnings=2 successes=2", "e3": "check=ttl every=4s"}[id]
-	return check + pick(o.randomScenario, "", "", "", " tag=blue", " tag=green", " address=1", " address=2", " meta=2", " weight=5", " notes=new")
+	check := map[string]string{
+		"e1": "every=2s", "e2": "every=1s failures=3 warnings=2 successes=2", "e3": "check=ttl every=4s",
+	}[id]
+	return check + pick(o.randomScenario,
+		"", "", "", " tag=blue", " tag=green", " address=1", " address=2", " meta=2", " weight=5", " notes=new")
 }

@@ -55,17 +55,20 @@ func (r *randomScenario) pickFaultKinds() []func() string {
 		},
 		{
 			func() string {
-				return fmt.Sprintf("clog %s -> %s for %v", r.randomTarget(), r.randomTarget(), r.randomDuration(10*time.Millisecond, 4*time.Second))
+				return fmt.Sprintf("clog %s -> %s for %v",
+					r.randomTarget(), r.randomTarget(), r.randomDuration(10*time.Millisecond, 4*time.Second))
 			},
 		},
 		{
 			func() string {
-				return fmt.Sprintf("pause %s for %v", r.randomTarget(), r.randomDuration(10*time.Millisecond, 4*time.Second))
+				return fmt.Sprintf("pause %s for %v",
+					r.randomTarget(), r.randomDuration(10*time.Millisecond, 4*time.Second))
 			},
 		},
 		{
 			func() string {
-				return fmt.Sprintf("cpu %s cost=%v", r.randomTarget(), r.randomDuration(50*time.Microsecond, 2*time.Millisecond))
+				return fmt.Sprintf("cpu %s cost=%v",
+					r.randomTarget(), r.randomDuration(50*time.Microsecond, 2*time.Millisecond))
 			},
 			func() string { return "cpu all cost=0s" },
 		},
@@ -98,7 +101,8 @@ func (r *randomScenario) machineFaultKinds() [][]func() string {
 	return [][]func() string{
 		{
 			func() string {
-				return fmt.Sprintf("disk %s %s=%d%%", r.randomTarget(), pick(r, "eio", "full", "fsync", "stall"), 1+r.rand.IntN(5))
+				return fmt.Sprintf("disk %s %s=%d%%",
+					r.randomTarget(), pick(r, "eio", "full", "fsync", "stall"), 1+r.rand.IntN(5))
 			},
 			func() string { return "disk all fail=none" },
 			func() string { return "restart all" },

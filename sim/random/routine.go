@@ -31,14 +31,16 @@ func (r *randomScenario) routineRun() {
 		if len(c.names) < 3 {
 			c.grow()
 		} else {
-			pick(r, c.transferLeadership, c.rollingRestart, c.moveServer, c.loseDisk, c.replaceServer, c.grow, c.shrink, c.shrinkAfterLoss, c.removeManually,
+			pick(r, c.transferLeadership, c.rollingRestart, c.moveServer, c.loseDisk, c.replaceServer,
+				c.grow, c.shrink, c.shrinkAfterLoss, c.removeManually,
 				c.hangDisk, c.suspendLeader, c.blackout, c.agentLeaves, c.fireEvents)()
 		}
 		r.line("expect voters %s within 90s", strings.Join(slices.Sorted(slices.Values(c.ids)), ","))
 		r.line("expect members %d alive within 90s", len(c.names)+2)
 		r.line("wait 1s")
 		r.line("put chore done%d via %s within 1s", c.task, c.anyServer())
-		r.line("get chore value=done%d mode=%s via %s within 1s", c.task, pick(r, "default", "consistent"), c.anyServer())
+		r.line("get chore value=done%d mode=%s via %s within 1s",
+			c.task, pick(r, "default", "consistent"), c.anyServer())
 	}
 	r.line("quiet 90s")
 }
@@ -58,7 +60,9 @@ func (c *routineCluster) anyServer() string { return pick(c.randomScenario, c.na
 
 // otherServer returns a random server other than except.
 func (c *routineCluster) otherServer(except string) string {
-	return pick(c.randomScenario, slices.DeleteFunc(slices.Clone(c.names), func(n string) bool { return n == except })...)
+	return pick(c.randomScenario, slices.DeleteFunc(slices.Clone(c.names), func(n string) bool {
+		return n == except
+	})...)
 }
 
 // transferToRandom transfers leadership to a random server and returns its name.
@@ -121,7 +125,8 @@ func (c *routineCluster) loseDisk() {
 	c.line("%s %s", pick(c.randomScenario, "wipe", "wipe", "rewind"), n)
 	c.line("restart %s", n)
 	if c.coinFlip() {
-		c.line(`when %s follows, after %v: bounce %s`, n, c.randomDuration(100*time.Microsecond, 5*time.Millisecond), pick(c.randomScenario, n, leader))
+		c.line(`when %s follows, after %v: bounce %s`,
+			n, c.randomDuration(100*time.Microsecond, 5*time.Millisecond), pick(c.randomScenario, n, leader))
 	}
 	c.line("wait 5s")
 }

@@ -33,7 +33,9 @@ var burstDurations = []time.Duration{0, 500 * time.Microsecond, 3 * time.Millise
 //
 // The result is ordinary scenario text that can be printed, shrunk and replayed.
 func Scenario(focus Focus, seed uint64) *scenario.Scenario {
-	r := &randomScenario{rand: kernel.Stream(seed, "scenario "+focus.forSeed(seed).String()), focus: focus.forSeed(seed)}
+	r := &randomScenario{
+		rand: kernel.Stream(seed, "scenario "+focus.forSeed(seed).String()), focus: focus.forSeed(seed),
+	}
 	r.line("# Random faults from seed %d (area: %s).", seed, r.focus)
 	r.line("strict")
 	if d := burstDurations[kernel.Stream(seed, "bursts "+r.focus.String()).IntN(len(burstDurations))]; d > 0 {
@@ -236,7 +238,8 @@ func (r *randomScenario) addDeleteClient(rng *rand.Rand) {
 func (r *randomScenario) addTxnClients(rng *rand.Rand) {
 	if (r.focus == All || r.focus == KV) && rng.IntN(4) == 0 {
 		think := []int{10, 50, 200}[rng.IntN(3)]
-		r.line("clients %d keys=%d think=%dms mix=txn:6,txn-get:2,txn-consistent:2,txn-stale:1", 1+rng.IntN(3), 1+rng.IntN(2), think)
+		r.line("clients %d keys=%d think=%dms mix=txn:6,txn-get:2,txn-consistent:2,txn-stale:1",
+			1+rng.IntN(3), 1+rng.IntN(2), think)
 	}
 }
 
@@ -306,7 +309,8 @@ func (r *randomScenario) addRecovery(seed uint64) {
 	}
 	if text := r.text.String(); strings.Contains(text, "demote") || strings.Contains(text, "catalog-deregister a") {
 		r.line("quiet 150s") // a removed agent may stay removed for up to two minutes
-	} else if strings.Contains(text, "joins all") || strings.Contains(text, "leave ") || strings.Contains(text, "move n") {
+	} else if strings.Contains(text, "joins all") || strings.Contains(text, "leave ") ||
+		strings.Contains(text, "move n") {
 		r.line("quiet 90s") // time for the leader to reconcile the voters
 	} else {
 		r.line("quiet 30s")

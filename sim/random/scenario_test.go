@@ -17,9 +17,12 @@ func TestEverySequenceAndKindIsGenerated(t *testing.T) {
 	want := map[Focus][]string{All: {
 		"bursts ", "crash", "kill", "isolate", "-> n", "fail=sync", "drift=", "snapshot=", "append=1\n", "loss=", "duplicate=",
 		"joins all", "leave", "resign", "any leads", "any votes", "any appends", "any snapshots", "any starts",
-		"restart longest", "mark a-learner-catches-up", "mark a-follower-needs-a-snapshot", "restores snapshot", "uses the configuration", "keys=1 think=5ms", "isolate leader,n", "agents ", "services ", "lookups ", "lockers ",
-		"wipe n", "at=install", "wait 17m", "catalog-register tea", "servers 4 expect=3", "mix=txn", "fire e1", "queries=1", "keys=12", "mix=stale-watch", "clog all -> it", "wait 240s",
-		"partition ring", "clog", "pause leader", "cpu", "bounce", "burst=", "reorder=", "tail=", "flip=", "garble=", "reset=", "bandwidth=",
+		"restart longest", "mark a-learner-catches-up", "mark a-follower-needs-a-snapshot", "restores snapshot", "uses the configuration",
+		"keys=1 think=5ms", "isolate leader,n", "agents ", "services ", "lookups ", "lockers ",
+		"wipe n", "at=install", "wait 17m", "catalog-register tea", "servers 4 expect=3", "mix=txn",
+		"fire e1", "queries=1", "keys=12", "mix=stale-watch", "clog all -> it", "wait 240s",
+		"partition ring", "clog", "pause leader", "cpu", "bounce", "burst=",
+		"reorder=", "tail=", "flip=", "garble=", "reset=", "bandwidth=",
 		"users ", "restores=1", "flood", "tamper ", "reload ", "prune=1", "reap=", "expect voters", "at 20m", "datacenters 3", "tokens ",
 	}}
 	want[Raft] = []string{"any votes", "replay all all", "put tail", "any campaigns #2"}
@@ -48,7 +51,8 @@ func TestEverySequenceAndKindIsGenerated(t *testing.T) {
 func TestClusterRecoversFromEveryCheckpoint(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it runs a scenario for each starting situation")
 	for _, cp := range checkpoints() {
-		s, err := scenario.Parse("marked", "strict\n"+strings.Join(cp.lines, "\n")+"\nat 1s crash leader\nat 5s recover quorum\nprogress\nrecover all\nprogress\nquiet 30s")
+		s, err := scenario.Parse("marked", "strict\n"+strings.Join(cp.lines, "\n")+
+			"\nat 1s crash leader\nat 5s recover quorum\nprogress\nrecover all\nprogress\nquiet 30s")
 		if err != nil {
 			t.Fatal(err)
 		}

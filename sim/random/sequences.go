@@ -43,7 +43,8 @@ var faultSequences = []faultSequence{
 func (r *randomScenario) addSequences() {
 	var eligible []faultSequence
 	for _, seq := range faultSequences {
-		matches := r.focus == All || r.focus == Stores && slices.Contains(seq.focuses, KV) || slices.Contains(seq.focuses, r.focus)
+		matches := r.focus == All || r.focus == Stores && slices.Contains(seq.focuses, KV) ||
+			slices.Contains(seq.focuses, r.focus)
 		if matches && (!seq.needsSnapshots || strings.Contains(r.serverArgs, "snapshot=")) {
 			eligible = append(eligible, seq)
 		}
@@ -98,7 +99,8 @@ func (r *randomScenario) figure8(t time.Duration) time.Duration {
 // cannot be committed while the other servers elect a new leader.
 func (r *randomScenario) leaderInMinority(t time.Duration) time.Duration {
 	if r.coinFlip() {
-		r.at(t, "when any steps-down, after %v: %s it", r.randomDuration(time.Millisecond, 100*time.Millisecond), pick(r, "crash", "kill"))
+		r.at(t, "when any steps-down, after %v: %s it",
+			r.randomDuration(time.Millisecond, 100*time.Millisecond), pick(r, "crash", "kill"))
 	}
 	if r.coinFlip() {
 		r.at(t, "isolate leader")
@@ -151,7 +153,8 @@ func (r *randomScenario) crashAfterVote(t time.Duration) time.Duration {
 
 // slowDisks makes syncs slow, and cuts the power between an append and its sync.
 func (r *randomScenario) slowDisks(t time.Duration) time.Duration {
-	r.at(t, "disk %s sync=%v", pick(r, "all", "leader", r.randomServer(), "leader,"+r.randomServer()), r.randomDuration(2*time.Millisecond, 400*time.Millisecond))
+	r.at(t, "disk %s sync=%v", pick(r, "all", "leader", r.randomServer(), "leader,"+r.randomServer()),
+		r.randomDuration(2*time.Millisecond, 400*time.Millisecond))
 	for range 1 + r.rand.IntN(3) {
 		t += r.randomDuration(50*time.Millisecond, time.Second)
 		r.at(t, "when any appends, after %v: crash it", r.randomDuration(100*time.Microsecond, 100*time.Millisecond))
@@ -243,7 +246,8 @@ func (r *randomScenario) changeMembership(t time.Duration) time.Duration {
 	}
 	for range 1 + r.rand.IntN(3) {
 		r.at(t, `when any says "uses the configuration", after %v: %s %s`,
-			r.randomDuration(50*time.Microsecond, 100*time.Millisecond), pick(r, "crash", "isolate"), pick(r, "it", "leader"))
+			r.randomDuration(50*time.Microsecond, 100*time.Millisecond), pick(r,
+				"crash", "isolate"), pick(r, "it", "leader"))
 		t += r.randomDuration(300*time.Millisecond, 3*time.Second)
 		r.at(t, "heal")
 		r.at(t, "restart all")
@@ -260,7 +264,8 @@ func (r *randomScenario) transferDuringPartition(t time.Duration) time.Duration 
 	}
 	r.at(t, "resign leader")
 	if r.coinFlip() {
-		r.at(t, "when any leads, after %v: %s it", r.randomDuration(100*time.Microsecond, 100*time.Millisecond), pick(r, "crash", "isolate"))
+		r.at(t, "when any leads, after %v: %s it",
+			r.randomDuration(100*time.Microsecond, 100*time.Millisecond), pick(r, "crash", "isolate"))
 	}
 	t += r.randomDuration(100*time.Millisecond, 2*time.Second)
 	r.at(t, "heal")
@@ -288,8 +293,10 @@ func (r *randomScenario) faultFreeTransfers(t time.Duration) time.Duration {
 func (r *randomScenario) unconfirmedTransfers(t time.Duration) time.Duration {
 	r.at(t, "clients 3 keys=1 think=5ms")
 	for range 2 + r.rand.IntN(4) {
-		step := pick(r, "cut all -> it", "cut all -> it", fmt.Sprintf("clog all -> it for %v", r.randomDuration(10*time.Millisecond, 200*time.Millisecond)))
-		r.at(t, `when any says "transfers the leadership", after %v: %s`, r.randomDuration(50*time.Microsecond, 2*time.Millisecond), step)
+		step := pick(r, "cut all -> it", "cut all -> it", fmt.Sprintf("clog all -> it for %v",
+			r.randomDuration(10*time.Millisecond, 200*time.Millisecond)))
+		r.at(t, `when any says "transfers the leadership", after %v: %s`,
+			r.randomDuration(50*time.Microsecond, 2*time.Millisecond), step)
 		t += r.randomDuration(50*time.Millisecond, 500*time.Millisecond)
 		r.at(t, "resign leader")
 		t += r.randomDuration(500*time.Millisecond, 2*time.Second)
@@ -333,7 +340,8 @@ func (r *randomScenario) flapServer(t time.Duration) time.Duration {
 func (r *randomScenario) divergeLogs(t time.Duration) time.Duration {
 	r.at(t, "clients 2 keys=2 think=20ms")
 	r.at(t, "isolate leader")
-	r.at(t, "when any steps-down, after %v: %s it", r.randomDuration(time.Millisecond, 20*time.Millisecond), pick(r, "crash", "kill"))
+	r.at(t, "when any steps-down, after %v: %s it",
+		r.randomDuration(time.Millisecond, 20*time.Millisecond), pick(r, "crash", "kill"))
 	t += r.randomDuration(800*time.Millisecond, 3*time.Second)
 	if r.coinFlip() {
 		r.at(t, "network reset=%d%%", 1+r.rand.IntN(20))
@@ -367,7 +375,8 @@ func (r *randomScenario) pauseLeaders(t time.Duration) time.Duration {
 // recovered quorum. This sequence is therefore used only if at least 18 seconds of the
 // period remain.
 func (r *randomScenario) rejoinWithEmptyDisk(t time.Duration) time.Duration {
-	if t > faultsEnd-18*time.Second || r.membershipChanges > 1 { // a server that has left does not return, and the quorum might be lost
+	if t > faultsEnd-18*time.Second || r.membershipChanges > 1 {
+		// a server that has left does not return, and the quorum might be lost
 		return r.crashDuringStartup(t)
 	}
 	r.membershipChanges += 2 // no other server joins, leaves or loses its disk

@@ -49,7 +49,8 @@ func (r *randomScenario) duplicateChunks(t time.Duration) time.Duration {
 	r.at(t, "clients 2 keys=8 think=20ms size=2000 mix=put:1")
 	r.at(t, "isolate %s", n)
 	r.at(t, `when any says "sends snapshot", after %v: clog it -> %s for %v`,
-		r.randomDuration(50*time.Microsecond, 5*time.Millisecond), n, r.randomDuration(500*time.Millisecond, 3*time.Second))
+		r.randomDuration(50*time.Microsecond, 5*time.Millisecond), n,
+		r.randomDuration(500*time.Millisecond, 3*time.Second))
 	t += r.randomDuration(time.Second, 4*time.Second)
 	r.at(t, "heal")
 	return t + r.randomDuration(time.Second, 4*time.Second)

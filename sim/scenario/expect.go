@@ -73,7 +73,8 @@ func findExpectation(words []string) (*expectation, error) {
 	if unknown == "no" {
 		unknown = strings.Join(words[:min(len(words), 2)], " ")
 	}
-	return nil, fmt.Errorf("unknown expectation %q%s\nit must be one of %s", unknown, spelling.DidYouMean(unknown, names, nil), strings.Join(names, ", "))
+	return nil, fmt.Errorf("unknown expectation %q%s\nit must be one of %s",
+		unknown, spelling.DidYouMean(unknown, names, nil), strings.Join(names, ", "))
 }
 
 // name returns the leading words that identify the expectation.

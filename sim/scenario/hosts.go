@@ -11,7 +11,9 @@ import (
 
 // hostSelectors are the words that select hosts by role instead of by name. Package
 // world resolves them.
-var hostSelectors = []string{"all", "servers", "agents", "leader", "follower", "followers", "longest", "it", "zone1", "zone2", "zone3"}
+var hostSelectors = []string{
+	"all", "servers", "agents", "leader", "follower", "followers", "longest", "it", "zone1", "zone2", "zone3",
+}
 
 // checkHosts returns an error for the first step that refers to a host that no step
 // starts. This catches a misspelled name before the run starts.

@@ -61,7 +61,8 @@ func Load(name string) (*Scenario, error) {
 	name = former.CurrentFile(name)
 	b, err := scenarios.Files.ReadFile(name + ".txt")
 	if err != nil {
-		return nil, fmt.Errorf("sim: no scenario is named %q%s; run \"sim list\" for a list", name, strings.TrimSuffix(spelling.DidYouMean(name, Names(), nil), "?"))
+		return nil, fmt.Errorf("sim: no scenario is named %q%s; run \"sim list\" for a list",
+			name, strings.TrimSuffix(spelling.DidYouMean(name, Names(), nil), "?"))
 	}
 	s, err := Parse(name, string(b))
 	if err == nil {

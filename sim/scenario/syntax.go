@@ -38,7 +38,10 @@ var placeholders = map[string]struct {
 	"N":     {"a number", isNumber},
 	"BYTES": {"a number of bytes", isNumber},
 	"PPM":   {"a number in parts per million", func(s string) bool { _, err := strconv.Atoi(s); return err == nil }},
-	"D":     {"a duration such as 300ms or 5s", func(s string) bool { _, err := time.ParseDuration(s); return err == nil }},
+	"D": {"a duration such as 300ms or 5s", func(s string) bool {
+		_, err := time.ParseDuration(s)
+		return err == nil
+	}},
 	"STATUS": {"passing, warning, critical or absent", func(s string) bool {
 		return slices.Contains([]string{"passing", "warning", "critical", "absent"}, s)
 	}},
@@ -174,5 +177,6 @@ func (a allowedValues) check(word string) error {
 	if slices.Contains(words, word) {
 		return nil
 	}
-	return fmt.Errorf("%q is not %s%s", word, strings.Join(append(kinds, words...), " or "), spelling.DidYouMean(word, words, nil))
+	return fmt.Errorf("%q is not %s%s",
+		word, strings.Join(append(kinds, words...), " or "), spelling.DidYouMean(word, words, nil))
 }

@@ -37,7 +37,8 @@ func (s *Search) Report(w io.Writer) error {
 	for _, row := range s.ledger.Rows() {
 		fired += row.Fired
 	}
-	fmt.Fprintf(w, "%d seeds, %d events, %.0f simulated seconds in %.1f s of real time\n", s.runs, s.counts.Events, s.virtualTime.Seconds(), s.wallTime.Seconds())
+	fmt.Fprintf(w, "%d seeds, %d events, %.0f simulated seconds in %.1f s of real time\n",
+		s.runs, s.counts.Events, s.virtualTime.Seconds(), s.wallTime.Seconds())
 	fmt.Fprintf(w, "%d faults injected, %d coverage points never reached%s\n", fired, len(missed), hint)
 	_, err := fmt.Fprintln(w, s.verdict())
 	return err
@@ -50,7 +51,8 @@ var formatVerb = regexp.MustCompile(`%[-+#.0-9]*[a-zA-Z]`)
 func (s *Search) verdict() string {
 	switch {
 	case s.mismatches > 0:
-		return fmt.Sprintf("FAILED: %d of %d runs were not reproducible, and %d violated an invariant", s.mismatches, s.runs, len(s.failures))
+		return fmt.Sprintf("FAILED: %d of %d runs were not reproducible, and %d violated an invariant",
+			s.mismatches, s.runs, len(s.failures))
 	case len(s.failures) > 0:
 		return fmt.Sprintf("FAILED: %d of %d runs violated an invariant", len(s.failures), s.runs)
 	case s.Twice:
@@ -87,7 +89,8 @@ type failureReport struct {
 func (s *Search) ReportJSON(w io.Writer) error {
 	r := searchReport{
 		Seeds: s.runs, Events: s.counts.Events, Virtual: s.virtualTime.Seconds(), Wall: s.wallTime.Seconds(),
-		Mismatches: s.mismatches, Failures: []failureReport{}, Faults: s.ledger.Rows(), Missed: append([]string{}, tracepoint.Missed()...),
+		Mismatches: s.mismatches, Failures: []failureReport{}, Faults: s.ledger.Rows(),
+		Missed: append([]string{}, tracepoint.Missed()...),
 	}
 	for _, f := range s.failures {
 		r.Failures = append(r.Failures, failureReport{

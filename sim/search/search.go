@@ -45,7 +45,8 @@ func (s *Search) Run() {
 		return func() bool {
 			s.addResult(res)
 			if s.Progress != nil {
-				fmt.Fprintf(s.Progress, "\rseed %d: %d events, %d failures ", res.seed, s.counts.Events, len(s.failures))
+				fmt.Fprintf(s.Progress, "\rseed %d: %d events, %d failures ",
+					res.seed, s.counts.Events, len(s.failures))
 			}
 			return s.KeepGoing || len(s.failures) == 0
 		}
@@ -55,7 +56,9 @@ func (s *Search) Run() {
 	}
 	s.wallTime = time.Since(start)
 	if err := s.ledger.Verdict(); err != nil && len(s.failures) == 0 {
-		s.failures = append(s.failures, &world.Failure{Rule: "faults fire as configured", Detail: "across all runs: " + err.Error()})
+		s.failures = append(s.failures, &world.Failure{
+			Rule: "faults fire as configured", Detail: "across all runs: " + err.Error(),
+		})
 	}
 }
 

@@ -180,7 +180,8 @@ func (s *shrinker) roundValues() {
 // any bug.
 func mustStayExact(prefix string) bool {
 	verb, _, _ := strings.Cut(stepOf(prefix), " ")
-	return strings.HasSuffix(prefix, "expect") || verb == "expect" || verb == "quiet" || strings.HasSuffix(prefix, "within ")
+	return strings.HasSuffix(prefix, "expect") || verb == "expect" ||
+		verb == "quiet" || strings.HasSuffix(prefix, "within ")
 }
 
 // simplerThan returns simpler alternatives to value, simplest first.
@@ -203,7 +204,8 @@ func simplerThan(value string) (simpler []string) {
 	}
 	for unit := 10 * time.Second; unit >= time.Microsecond; unit /= 10 {
 		for _, to := range []time.Duration{d.Truncate(unit), d.Truncate(unit) + unit} {
-			if to > 0 && to <= 2*d && significantDigits(to) < significantDigits(d) && !slices.Contains(simpler, to.String()) {
+			if to > 0 && to <= 2*d && significantDigits(to) < significantDigits(d) &&
+				!slices.Contains(simpler, to.String()) {
 				simpler = append(simpler, to.String())
 			}
 		}

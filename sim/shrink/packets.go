@@ -43,7 +43,8 @@ func hasRate(line string) bool { return rateArgument.MatchString(line) }
 // countNamedPackets returns the number of lines that affect an individual packet.
 func countNamedPackets(lines []string) (n int) {
 	for _, line := range lines {
-		if st, err := scenario.ParseStep(line); err == nil && slices.Contains([]string{"lose", "double", "delay"}, st.Verb) {
+		if st, err := scenario.ParseStep(line); err == nil &&
+			slices.Contains([]string{"lose", "double", "delay"}, st.Verb) {
 			n++
 		}
 	}

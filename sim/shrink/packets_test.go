@@ -45,7 +45,8 @@ func TestNamedPacketsReproduceRates(t *testing.T) {
 				break
 			}
 		}
-		t.Errorf("named %d packets; the original run has %d messages and the rewritten run has %d; want identical runs with at least 100 named packets", n, len(want), len(got))
+		t.Errorf("named %d packets; the original run has %d messages and the rewritten run has %d; want identical runs with at least 100 named packets",
+			n, len(want), len(got))
 	}
 }
 

@@ -17,7 +17,8 @@ import (
 // does, so a new fault needs no entry here.
 func isFault(verb string) bool {
 	switch verb {
-	case "binary", "clock", "cpu", "disk", "doom", "flap", "link", "network", "partition", "rekey", "replay", "topology":
+	case "binary", "clock", "cpu", "disk", "doom", "flap", "link",
+		"network", "partition", "rekey", "replay", "topology":
 		return true
 	case "restart", "join", "force-leave": // counted by fault.Ledger, but they repair a cluster
 		return false
@@ -34,7 +35,8 @@ func isFault(verb string) bool {
 var requestSteps = []string{
 	"put", "cas", "delete", "delete-cas", "delete-tree", "get", "list", "watch", "repeat",
 	"session", "renew", "destroy", "acquire", "release",
-	"register", "deregister", "check", "uncheck", "turn", "maintenance", "catalog-register", "catalog-deregister", "lookup",
+	"register", "deregister", "check", "uncheck", "turn", "maintenance",
+	"catalog-register", "catalog-deregister", "lookup",
 }
 
 // Size measures a failing scenario. Nodes counts servers and client agents. Requests

@@ -31,7 +31,9 @@ func workloadOf(line string) string {
 // dropWorkloads tries to drop all workloads, and then each one alone. Runs without
 // workloads are much faster.
 func (s *shrinker) dropWorkloads() {
-	candidates := [][]string{slices.DeleteFunc(slices.Clone(s.lines), func(line string) bool { return workloadOf(line) != "" })}
+	candidates := [][]string{
+		slices.DeleteFunc(slices.Clone(s.lines), func(line string) bool { return workloadOf(line) != "" }),
+	}
 	for i, line := range s.lines {
 		if workloadOf(line) != "" {
 			candidates = append(candidates, slices.Delete(slices.Clone(s.lines), i, i+1))

@@ -264,7 +264,8 @@ func (s *shrinker) truncate() {
 	for end > 0 && timeOf(s.lines[end-1]) > s.failure.At {
 		end--
 	}
-	s.try(append(slices.Clone(s.lines[:end]), fmt.Sprintf("at %v wait 1s", s.failure.At.Truncate(time.Millisecond)+time.Second)))
+	s.try(append(slices.Clone(s.lines[:end]), fmt.Sprintf("at %v wait 1s",
+		s.failure.At.Truncate(time.Millisecond)+time.Second)))
 }
 
 // dropLines drops as many lines as possible, trying halves, then quarters, and so on

@@ -54,7 +54,8 @@ func TestShrinkKeepsViolation(t *testing.T) {
 					t.Errorf("after adding %q, the scenario no longer fails:\n%s", edit, text)
 				}
 			}
-			if !strings.Contains(text, `# A run that violates the invariant "`+s.invariant) || !strings.Contains(text, "of 20 other seeds") {
+			if !strings.Contains(text, `# A run that violates the invariant "`+s.invariant) ||
+				!strings.Contains(text, "of 20 other seeds") {
 				t.Errorf("the scenario lacks its explanatory comment:\n%s", text)
 			}
 		})
@@ -93,7 +94,8 @@ func TestNamedRequestsReproduceWorkloads(t *testing.T) {
 		}
 		got, want := appendEvents(t, named), appendEvents(t, s.lines)
 		if len(want) < 20 || !slices.Equal(got, want) {
-			t.Errorf("%s: the original run has %d appends, the rewritten run has %d, and they must match:\n%s", workload, len(want), len(got), strings.Join(named, "\n"))
+			t.Errorf("%s: the original run has %d appends, the rewritten run has %d, and they must match:\n%s",
+				workload, len(want), len(got), strings.Join(named, "\n"))
 		}
 	}
 }
@@ -225,7 +227,10 @@ func TestRobustnessRunsIgnoreDeadline(t *testing.T) {
 // A candidate that fails only with a later seed is kept together with that seed. This
 // matters because the fewer lines remain, the more a failure depends on the seed.
 func TestCandidateAdoptsFailingSeed(t *testing.T) {
-	s := &shrinker{invariant: "scenario expectations hold", lines: []string{"servers 3 expect=3", "at 2s crash n1", "at 5s expect leader n2 within 1s"}}
+	s := &shrinker{
+		invariant: "scenario expectations hold",
+		lines:     []string{"servers 3 expect=3", "at 2s crash n1", "at 5s expect leader n2 within 1s"},
+	}
 	fails := func(seed uint64) bool { return s.runSeed(s.lines, seed, 1) != nil }
 	for s.seed = 1; fails(s.seed) || !fails(s.seed+1); s.seed++ {
 	}

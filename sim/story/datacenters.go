@@ -49,7 +49,8 @@ func (r *Record) isCrossDatacenter(e *Event) bool {
 func isUserMessage(sent *Event) bool {
 	direction, name, _ := strings.Cut(sent.Text, ": ")
 	name, _, _ = strings.Cut(name, " ")
-	return (direction == "request" || direction == "response") && !slices.Contains([]string{"write", "registrations", "node", "instances"}, name)
+	return (direction == "request" || direction == "response") &&
+		!slices.Contains([]string{"write", "registrations", "node", "instances"}, name)
 }
 
 // A datacenterBox is the area of a diagram that belongs to one datacenter.
@@ -121,7 +122,8 @@ func (c *canvas) drawDatacenters() {
 			top, c.width-16, bottom-top, leftMargin, top+15, box.name)
 		for _, period := range box.isolated {
 			x0, x1 := c.x(period.from), c.endX(period.to)
-			c.printf(`<g class="dark"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/></g>`+"\n", x0, top, x1-x0, bottom-top)
+			c.printf(`<g class="dark"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/></g>`+"\n",
+				x0, top, x1-x0, bottom-top)
 			c.captions = append(c.captions, caption{"dark", box.name + " is isolated", x0, x1, top + 15})
 		}
 	}

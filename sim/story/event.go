@@ -39,8 +39,10 @@ const (
 )
 
 var kindNames = [...]string{
-	"other", "step", "send", "receive", "drop", "stall", "tick", "sync", "say", "start", "crash", "stop", "stand", "vote",
-	"lead", "yield", "follow", "truncate", "append", "commit", "apply", "snapshot", "cut", "heal", "ask", "answer", "broken",
+	"other", "step", "send", "receive", "drop", "stall", "tick", "sync",
+	"say", "start", "crash", "stop", "stand", "vote",
+	"lead", "yield", "follow", "truncate", "append", "commit", "apply",
+	"snapshot", "cut", "heal", "ask", "answer", "broken",
 	"wipe",
 }
 

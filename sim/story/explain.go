@@ -169,7 +169,9 @@ func (ex *explainer) lines(chosen []int) []Line {
 			n = len(lines)
 			lineOf[root] = n
 			e := ex.record.Event(id)
-			lines = append(lines, Line{At: e.At, Host: ex.record.HostName(e.Host), Follows: ex.causeLines(root, lineOf)})
+			lines = append(lines, Line{
+				At: e.At, Host: ex.record.HostName(e.Host), Follows: ex.causeLines(root, lineOf),
+			})
 			if ex.record.Event(root).Kind == Receive && root != id {
 				lines[n].Events = append(lines[n].Events, root)
 			}

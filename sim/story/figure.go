@@ -41,7 +41,8 @@ func (r *Record) withJoinLabels() *Record {
 	labeled.Events = slices.Clone(r.Events)
 	for i := range labeled.Events {
 		e := &labeled.Events[i]
-		if member, _, joined := strings.Cut(strings.TrimPrefix(e.Text, "swim: "), " joined at "); joined && e.Kind == Logged {
+		if member, _, joined := strings.Cut(strings.TrimPrefix(e.Text, "swim: "),
+			" joined at "); joined && e.Kind == Logged {
 			e.About.Label = "knows " + member
 		}
 	}

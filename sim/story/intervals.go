@@ -104,7 +104,8 @@ func (p *picture) visible(list intervals) intervals {
 func (c *canvas) drawIntervals(list intervals, top float64) {
 	for _, s := range c.visible(list) {
 		from, to := c.x(s.from), c.endX(s.to)
-		c.printf(`<rect class="spell %s" x="%.1f" y="%.1f" width="%.1f" height="%.0f"/>`+"\n", s.class, from, top, to-from, intervalHeight)
+		c.printf(`<rect class="spell %s" x="%.1f" y="%.1f" width="%.1f" height="%.0f"/>`+"\n",
+			s.class, from, top, to-from, intervalHeight)
 		c.captions = append(c.captions, caption{"caption", s.label, from, to, top + 13})
 	}
 }

@@ -320,7 +320,8 @@ func (p *picture) layoutBands() {
 		}
 		cut[link{e.Host, e.Peer}] = e.Kind == Cut
 		for lane := range openBands {
-			cutDownward, cutUpward := cut[link{p.lanes[lane], p.lanes[lane+1]}], cut[link{p.lanes[lane+1], p.lanes[lane]}]
+			cutDownward := cut[link{p.lanes[lane], p.lanes[lane+1]}]
+			cutUpward := cut[link{p.lanes[lane+1], p.lanes[lane]}]
 			next, prev := band{lane: lane, from: e.At, oneWay: cutDownward != cutUpward}, openBands[lane]
 			if cutDownward || cutUpward {
 				next.to = 1

@@ -111,7 +111,9 @@ func (c *cluster) whoCanWin() Question {
 	q := Question{
 		Text:    "Given these logs and links, which servers could win an election now?",
 		Choices: c.names(c.servers), Multiple: true, Answer: []string{},
-		Reasons: []string{fmt.Sprintf("A candidate needs %d of the %d votes, counting its own.", c.majority(), len(c.servers))},
+		Reasons: []string{
+			fmt.Sprintf("A candidate needs %d of the %d votes, counting its own.", c.majority(), len(c.servers)),
+		},
 	}
 	var reasons []string // each reason is listed once, with the servers it applies to
 	subjects := map[string][]int{}
@@ -123,12 +125,15 @@ func (c *cluster) whoCanWin() Question {
 		case !c.isUp(h):
 			reason = "down."
 		case len(neighbors) < c.majority():
-			reason = fmt.Sprintf("cannot win. Only %s could vote, because the others are down or cut off.", c.list(neighbors))
+			reason = fmt.Sprintf("cannot win. Only %s could vote, because the others are down or cut off.",
+				c.list(neighbors))
 		case len(votes) < c.majority():
 			newer := filter(neighbors, func(v int) bool { return !slices.Contains(votes, v) })
-			reason = fmt.Sprintf("cannot win. %s would reject a log that ends at %s as less up-to-date.", c.list(newer), c.lastEntry(h))
+			reason = fmt.Sprintf("cannot win. %s would reject a log that ends at %s as less up-to-date.",
+				c.list(newer), c.lastEntry(h))
 		default:
-			reason = fmt.Sprintf("can win. A log that ends at %s is up-to-date enough for the votes of %s.", c.lastEntry(h), c.list(votes))
+			reason = fmt.Sprintf("can win. A log that ends at %s is up-to-date enough for the votes of %s.",
+				c.lastEntry(h), c.list(votes))
 			q.Answer = append(q.Answer, c.record.HostName(h))
 		}
 		if subjects[reason] = append(subjects[reason], h); len(subjects[reason]) == 1 {
@@ -150,7 +155,9 @@ func (c *cluster) isEntrySafe() Question {
 	for _, h := range c.servers {
 		for _, run := range c.hosts[h].log.Runs {
 			have := filter(c.servers, func(s int) bool { return c.hosts[s].log.holds(run.Last, run.Term) })
-			compacted := slices.ContainsFunc(c.servers, func(s int) bool { return c.hosts[s].log.Compacted >= run.Last })
+			compacted := slices.ContainsFunc(c.servers, func(s int) bool {
+				return c.hosts[s].log.Compacted >= run.Last
+			})
 			if !compacted && len(holders) < len(have) && len(have) < len(c.servers) {
 				entry, holders = run, have
 			}
@@ -161,19 +168,24 @@ func (c *cluster) isEntrySafe() Question {
 	}
 	name := fmt.Sprintf("entry %d from term %d", entry.Last, entry.Term)
 	q := Question{
-		Text:    fmt.Sprintf("The logs of %d of the %d servers have %s. If any server may crash or restart and any link may heal, could a future leader overwrite it?", len(holders), len(c.servers), name),
+		Text: fmt.Sprintf("The logs of %d of the %d servers have %s. If any server may crash or restart and any link may heal, could a future leader overwrite it?",
+			len(holders), len(c.servers), name),
 		Choices: []string{"Yes", "No"}, Answer: []string{"No"},
 	}
 	others := filter(c.servers, func(h int) bool { return !slices.Contains(holders, h) })
 	for _, h := range others {
 		if votes := c.supporters(h, c.servers); len(votes) >= c.majority() {
 			q.Answer = []string{"Yes"}
-			q.Reasons = []string{fmt.Sprintf("%s lacks %s, but its log ends at %s, which is up-to-date enough for the votes of %s. As leader, it would make the other logs match its own.",
+			q.Reasons = []string{fmt.Sprintf(
+				"%s lacks %s, but its log ends at %s, which is up-to-date enough for the votes of %s. As leader, it would make the other logs match its own.",
 				c.record.HostName(h), name, c.lastEntry(h), c.list(votes))}
 			return q
 		}
 	}
-	q.Reasons = []string{fmt.Sprintf("Every future leader will have %s. It is missing only from %s, and a majority of the servers would reject a candidate with such a log as less up-to-date.", name, c.list(others))}
+	q.Reasons = []string{
+		fmt.Sprintf("Every future leader will have %s. It is missing only from %s, and a majority of the servers would reject a candidate with such a log as less up-to-date.",
+			name, c.list(others)),
+	}
 	return q
 }
 
@@ -186,16 +198,22 @@ func (c *cluster) canCommit(ask *Event) Question {
 	}
 	request, _, _ := strings.Cut(ask.Text, " via ")
 	q := Question{
-		Text:    fmt.Sprintf("%s receives “%s”. Can this write commit if no server restarts and no link heals?", via, request),
+		Text: fmt.Sprintf("%s receives “%s”. Can this write commit if no server restarts and no link heals?",
+			via, request),
 		Choices: []string{"Yes", "No"},
 	}
 	needs := fmt.Sprintf("An entry commits only once %d of the %d servers store it.", c.majority(), len(c.servers))
 	leaders := filter(c.leadersWithMajority(), func(h int) bool { return c.linked(ask.Host, h) })
 	switch reach := filter(c.reachable(ask.Host), func(h int) bool { return c.hosts[h].log != nil }); {
 	case len(reach) < c.majority():
-		q.Answer, q.Reasons = []string{"No"}, []string{fmt.Sprintf("%s From %s, the write can reach only %s.", needs, via, c.list(reach))}
+		q.Answer, q.Reasons = []string{"No"}, []string{
+			fmt.Sprintf("%s From %s, the write can reach only %s.", needs, via, c.list(reach)),
+		}
 	case len(leaders) > 0:
-		q.Answer, q.Reasons = []string{"Yes"}, []string{fmt.Sprintf("%s The write can reach the leader, %s, which can store it on %s.", needs, c.record.HostName(leaders[0]), c.list(c.neighbors(leaders[0])))}
+		q.Answer, q.Reasons = []string{"Yes"}, []string{
+			fmt.Sprintf("%s The write can reach the leader, %s, which can store it on %s.",
+				needs, c.record.HostName(leaders[0]), c.list(c.neighbors(leaders[0]))),
+		}
 	}
 	return q
 }
@@ -208,17 +226,20 @@ func (q *quiz) canRefute(e *Event, suspect int) Question {
 	}
 	accuser, name := q.record.HostName(e.Host), q.record.HostName(suspect)
 	const yes, ifResumed, no = "Yes", "Only if it resumes in time", "No"
-	answer, reason := yes, "is running, and gossip can travel between it and "+accuser+". If it hears of the suspicion before the timeout, it responds with a higher incarnation number."
+	answer, reason := yes, "is running, and gossip can travel between it and "+accuser+
+		". If it hears of the suspicion before the timeout, it responds with a higher incarnation number."
 	switch {
 	case !q.isUp(suspect):
 		answer, reason = no, "is down, and only a member itself can refute a suspicion."
 	case !slices.Contains(q.reachable(e.Host), suspect) || !slices.Contains(q.reachable(suspect), e.Host):
-		answer, reason = no, "is running, but the partition keeps it from exchanging gossip with "+accuser+", even through other members."
+		answer, reason = no, "is running, but the partition keeps it from exchanging gossip with "+
+			accuser+", even through other members."
 	case q.pauses[suspect].at(e.At).label != "":
 		answer, reason = ifResumed, "is paused, and only a member itself can refute a suspicion. It must resume before the suspicion times out."
 	}
 	return Question{
-		Text:    fmt.Sprintf("%s suspects %s. If no host restarts and no link heals, can %[2]s convince %[1]s that it is alive?", accuser, name),
+		Text: fmt.Sprintf("%s suspects %s. If no host restarts and no link heals, can %[2]s convince %[1]s that it is alive?",
+			accuser, name),
 		Choices: []string{yes, ifResumed, no}, Answer: []string{answer}, Reasons: []string{name + " " + reason},
 	}
 }

@@ -228,7 +228,9 @@ func TestPlayerOpensWhereServersDisagreeMost(t *testing.T) {
 // A window that starts at a pre-vote response also shows the request.
 func TestVoteResponseIsDrawnWithItsRequest(t *testing.T) {
 	r := recordRun(t, "first-run")
-	i := slices.IndexFunc(r.Events, func(e story.Event) bool { return e.Kind == story.Receive && strings.HasSuffix(e.Text, "pre-vote yes") })
+	i := slices.IndexFunc(r.Events, func(e story.Event) bool {
+		return e.Kind == story.Receive && strings.HasSuffix(e.Text, "pre-vote yes")
+	})
 	picture := string(story.SVG(r, nil, story.Window{From: r.Events[i].At, To: r.Events[i].At + time.Millisecond}))
 	for _, label := range []string{">pre-vote?<", ">pre-vote yes<"} {
 		if !strings.Contains(picture, label) {

@@ -124,7 +124,8 @@ func (c *canvas) draw(standalone bool) []byte {
 	if c.gossipOnly {
 		class += " gossips"
 	}
-	c.printf(`<svg xmlns="http://www.w3.org/2000/svg" class="%s" viewBox="0 0 %.0f %.0f" width="%.0f" height="%.0f" role="img">`+"\n", class, c.width, height, c.width, height)
+	c.printf(`<svg xmlns="http://www.w3.org/2000/svg" class="%s" viewBox="0 0 %.0f %.0f" width="%.0f" height="%.0f" role="img">`+"\n",
+		class, c.width, height, c.width, height)
 	if standalone {
 		c.printf("<style>\n%s</style>\n", c.record.style())
 	}
@@ -167,7 +168,8 @@ func (c *canvas) drawBands() {
 		if b.oneWay {
 			class, label = "cut one", "one-way partition"
 		}
-		c.printf(`<g class="%s"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/></g>`+"\n", class, x0, y0, x1-x0, y1-y0)
+		c.printf(`<g class="%s"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/></g>`+"\n",
+			class, x0, y0, x1-x0, y1-y0)
 		c.captions = append(c.captions, caption{"caption", label, x0, x1, (y0+y1)/2 + 4})
 	}
 }
@@ -176,7 +178,8 @@ func (c *canvas) drawBands() {
 func (c *canvas) drawAxis() {
 	for _, b := range c.axis.breaks {
 		x, top := leftMargin+b.x, c.laneY[0]-30
-		c.printf(`<g class="break"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/>`, x-12, top, 24.0, c.axisY-top-8)
+		c.printf(`<g class="break"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/>`,
+			x-12, top, 24.0, c.axisY-top-8)
 		c.printf(`<path d="M%.1f %.1fl4 -5l4 10l4 -10l4 5"/>`, x-8, c.axisY)
 		label := formatDuration(b.to - b.from)
 		x -= textWidth(label) / 2
@@ -203,7 +206,8 @@ func (c *canvas) drawTicks() {
 			continue
 		}
 		last = x
-		c.printf(`<path class="tick" d="M%.1f %.1fv4"/><text class="tick" x="%.1f" y="%.1f">%s</text>`+"\n", x, c.axisY, c.clampLabel(x-4, formatTime(t)), c.axisY+17, formatTime(t))
+		c.printf(`<path class="tick" d="M%.1f %.1fv4"/><text class="tick" x="%.1f" y="%.1f">%s</text>`+"\n",
+			x, c.axisY, c.clampLabel(x-4, formatTime(t)), c.axisY+17, formatTime(t))
 	}
 }
 
@@ -233,7 +237,8 @@ func (c *canvas) drawSteps() {
 		c.openGroup(e, "step")
 		c.printf(`<path d="M%.1f %.1fV%.1f"/>`, x, 18+float64(max(c.stepRowOf[i], 0))*stepRowHeight, end)
 		if row := c.stepRowOf[i]; row >= 0 {
-			c.printf(`<text x="%.1f" y="%.1f">%s</text>`, c.clampLabel(x+4, stepLabel(e)), 22+float64(row)*stepRowHeight, html.EscapeString(stepLabel(e)))
+			c.printf(`<text x="%.1f" y="%.1f">%s</text>`,
+				c.clampLabel(x+4, stepLabel(e)), 22+float64(row)*stepRowHeight, html.EscapeString(stepLabel(e)))
 		}
 		c.printf("</g>\n")
 	}
@@ -247,11 +252,13 @@ func (c *canvas) drawLifelines() {
 		c.printf(`<path class="down" d="M%.1f %.1fH%.1f"/>`, leftMargin, y, c.endX(c.to))
 		c.sheet.addLine(point{leftMargin, y}, point{c.width, y})
 		c.sheet.reserve(horizontal(0, y+5), leftMargin-14)
-		c.printf(`<text class="name" x="%.1f" y="%.1f">%s</text>`+"\n", leftMargin-14, y+5, html.EscapeString(c.laneName(h)))
+		c.printf(`<text class="name" x="%.1f" y="%.1f">%s</text>`+"\n",
+			leftMargin-14, y+5, html.EscapeString(c.laneName(h)))
 	}
 	for _, s := range c.segments {
 		c.printf(`<path class="life %s %s" d="M%.1f %.1fH%.1f"><title>%s in term %d</title></path>`+"\n",
-			s.state.Role, termClass(s.state.Term), c.x(s.from), c.laneY[s.lane], c.endX(s.to), s.state.Role, s.state.Term)
+			s.state.Role, termClass(s.state.Term), c.x(s.from), c.laneY[s.lane],
+			c.endX(s.to), s.state.Role, s.state.Term)
 	}
 }
 

@@ -39,13 +39,17 @@ func (c *canvas) drawMessage(sent, arrival *Event, duplicate bool) {
 	if sent.About.Topic != "raft" && sent.About.Topic != "heartbeat" {
 		class = strings.Replace(class, termClass(sent.About.Term), "tx", 1)
 	}
-	a := arrow{from: from, to: to, sent: sent, group: fmt.Sprintf(`<g class="ev %s" data-id="%d" data-from="%d">`, class, arrival.ID, sent.ID)}
+	a := arrow{
+		from: from, to: to, sent: sent, group: fmt.Sprintf(`<g class="ev %s" data-id="%d" data-from="%d">`,
+			class, arrival.ID, sent.ID),
+	}
 	c.printf(`%s<title>%s</title>`, a.group, html.EscapeString(c.messageTitle(sent, arrival, duplicate)))
 	crossesBreak := arrival.Kind == Receive && c.axis.hasBreak(sent.At, arrival.At) && !c.delayedByPause(arrival)
 	switch arrival.Kind {
 	case Receive:
 		if crossesBreak { // draw only the two ends
-			c.printf(`<path class="wire" d="M%.1f %.1fL%.1f %.1f"/>`, from.x, from.y, from.x+stubLength, from.y+stubLength*sign(to.y-from.y))
+			c.printf(`<path class="wire" d="M%.1f %.1fL%.1f %.1f"/>`,
+				from.x, from.y, from.x+stubLength, from.y+stubLength*sign(to.y-from.y))
 			a.from = point{to.x - stubLength, to.y - stubLength*sign(to.y-from.y)}
 		}
 		c.drawArrowhead(a.from, to)
@@ -104,7 +108,8 @@ func interpolate(a, b point, fraction float64) point {
 }
 
 func (c *canvas) messageTitle(sent, arrival *Event, duplicate bool) string {
-	t := fmt.Sprintf("%s to %s: %s\nsent %.6f s", c.record.HostName(sent.Host), c.record.HostName(sent.Peer), messageSummary(c.record, sent), sent.At.Seconds())
+	t := fmt.Sprintf("%s to %s: %s\nsent %.6f s",
+		c.record.HostName(sent.Host), c.record.HostName(sent.Peer), messageSummary(c.record, sent), sent.At.Seconds())
 	switch {
 	case arrival.Kind == Drop:
 		return t + fmt.Sprintf(", lost %.6f s: %s", arrival.At.Seconds(), arrival.Text)
@@ -145,7 +150,8 @@ func (c *canvas) labelArrows() {
 		}
 		width := textWidth(label)
 		if at, found := c.sheet.choose(a.spots(width), width, maxCoveredCells); found {
-			c.printf(`%s<text transform="translate(%.1f %.1f)rotate(%.1f)">%s</text></g>`+"\n", a.group, at.x, at.y, at.angle*180/math.Pi, html.EscapeString(label))
+			c.printf(`%s<text transform="translate(%.1f %.1f)rotate(%.1f)">%s</text></g>`+"\n",
+				a.group, at.x, at.y, at.angle*180/math.Pi, html.EscapeString(label))
 		}
 	}
 }
@@ -243,7 +249,9 @@ func (c *canvas) drawBox(e *Event, lane int) {
 	label := formatIndexRange(e.About.First, e.About.Last)
 	width := textWidth(label) + boxPadding
 	x, y := c.x(e.At)-2, c.laneY[lane]+24
-	for _, spots := range [][]spot{{horizontal(x, y)}, {horizontal(x, y+17)}, {horizontal(x+10, y), horizontal(x+10, y+17)}} {
+	for _, spots := range [][]spot{
+		{horizontal(x, y)}, {horizontal(x, y+17)}, {horizontal(x+10, y), horizontal(x+10, y+17)},
+	} {
 		if at, found := c.sheet.choose(spots, width, math.MaxInt); found {
 			c.openGroup(e, "box "+e.Kind.String()+" "+termClass(e.State.Term))
 			c.printf(`<rect x="%.1f" y="%.1f" width="%.1f" height="15" rx="2"/><text x="%.1f" y="%.1f">%s</text></g>`+"\n",
@@ -277,13 +285,15 @@ func (c *canvas) drawBars() {
 			}
 		}
 		y := c.barTop + float64(b.row)*barRowHeight
-		c.printf(`<g class="ev %s" data-id="%d" data-from="%d"><title>%s</title>`, class, id, b.request.ID, html.EscapeString(c.barTitle(b)))
+		c.printf(`<g class="ev %s" data-id="%d" data-from="%d"><title>%s</title>`,
+			class, id, b.request.ID, html.EscapeString(c.barTitle(b)))
 		c.printf(`<path class="thread" d="M%.1f %.1fV%.1f"/>`, from, c.laneY[c.laneOf[b.request.Host]]+8, y)
 		if b.response != nil {
 			c.printf(`<path class="thread" d="M%.1f %.1fV%.1f"/>`, to, c.laneY[c.laneOf[b.request.Host]]+8, y)
 		}
 		c.printf(`<rect x="%.1f" y="%.1f" width="%.1f" height="17" rx="3"/>`, from, y, max(to-from, 4))
-		c.printf(`<text x="%.1f" y="%.1f">%s</text></g>`+"\n", leftMargin+c.barLabelX(b), y+13, html.EscapeString(barLabel(b)))
+		c.printf(`<text x="%.1f" y="%.1f">%s</text></g>`+"\n", leftMargin+c.barLabelX(b),
+			y+13, html.EscapeString(barLabel(b)))
 	}
 }
 

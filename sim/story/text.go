@@ -23,7 +23,8 @@ func eventText(r *Record, e *Event) string {
 	case Receive:
 		return fmt.Sprintf("receives %q from %s", messageSummary(r, e), r.HostName(e.Peer))
 	case Drop, Stall:
-		return fmt.Sprintf("%q to %s does not arrive: %s", messageSummary(r, r.Event(e.Cause)), r.HostName(e.Peer), e.Text)
+		return fmt.Sprintf("%q to %s does not arrive: %s",
+			messageSummary(r, r.Event(e.Cause)), r.HostName(e.Peer), e.Text)
 	case Broken:
 		return "invariant violated: " + e.Text
 	case Request:

@@ -54,7 +54,10 @@ type viewEvent struct {
 // NewView lays out a window of a run. x may be nil.
 func NewView(r *Record, x *Explanation, w Window) View {
 	c := newCanvas(newPicture(r, x, w), playerLanesHeight)
-	v := View{SVG: string(c.draw(false)), Lanes: []viewLane{}, Events: []viewEvent{}, Left: c.omitted, Story: x, Servers: []string{}, Questions: []Question{}}
+	v := View{
+		SVG: string(c.draw(false)), Lanes: []viewLane{}, Events: []viewEvent{}, Left: c.omitted,
+		Story: x, Servers: []string{}, Questions: []Question{},
+	}
 	for lane, h := range c.lanes {
 		v.Lanes = append(v.Lanes, viewLane{r.HostName(h), c.laneY[lane]})
 	}
@@ -71,7 +74,8 @@ func NewView(r *Record, x *Explanation, w Window) View {
 		}
 		v.Events = append(v.Events, viewEvent{
 			ID: e.ID, At: e.At, X: math.Round(10*c.x(e.At)) / 10, Host: r.HostName(e.Host), Kind: e.Kind.String(),
-			Text: eventText(r, e), Past: c.shownCauses(e), Label: e.About.Label, Asked: e.About.Asked, Failed: e.About.Failed,
+			Text: eventText(r, e), Past: c.shownCauses(e), Label: e.About.Label,
+			Asked: e.About.Asked, Failed: e.About.Failed,
 			Quiet: c.isMinor(e), States: update(states, now.states()), Logs: update(rows, now.rows()),
 		})
 		for _, q := range quiz.questionsAt(e) {
@@ -130,7 +134,8 @@ func (p *picture) shownCauses(e *Event) []int {
 		if v.Host == e.Host && v.Kind == Campaign {
 			break
 		}
-		if p.shown[id] && v.Host == e.Host && v.Kind == Receive && strings.HasSuffix(v.Text, " vote yes") && !slices.Contains(past, id) {
+		if p.shown[id] && v.Host == e.Host && v.Kind == Receive &&
+			strings.HasSuffix(v.Text, " vote yes") && !slices.Contains(past, id) {
 			past = append(past, id)
 		}
 	}

@@ -130,7 +130,9 @@ func (ex *explainer) lifecycleWeight(e *Event) int {
 
 // passiveVerbs lists the steps that only set up, observe, or wait, or that already
 // appear as client requests.
-var passiveVerbs = []string{"servers", "server", "clients", "expect", "wait", "quiet", "group", "put", "get", "stop", "when", "mark"}
+var passiveVerbs = []string{
+	"servers", "server", "clients", "expect", "wait", "quiet", "group", "put", "get", "stop", "when", "mark",
+}
 
 // words returns the words of a step, without its "at TIME" prefix.
 func (e *Event) words() []string {

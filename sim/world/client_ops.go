@@ -62,13 +62,15 @@ func (w *world) forwardOp(client string, f *forwarder, req history.Ask, done fun
 		}
 	}
 	op := &history.Op{Ask: req, Client: client, Via: h.name, Group: h.group, Begin: w.now}
-	needsLeader := (req.Kind.Writes() || req.Mode != state.Stale) && (req.Datacenter == "" || req.Datacenter == h.datacenter())
-	f.send(request{name: op.Request(), readOnly: !req.Kind.Writes(), needsLeader: needsLeader, wait: req.Wait, data: []byte(req.Value), serve: func(at *process, reply func(any, error)) {
-		w.startOp(client, at.host, req, func(op *history.Op) {
-			finish(op)
-			reply(op.Index, nil)
-		})
-	}}, func(_ []byte, err error) {
+	needsLeader := (req.Kind.Writes() || req.Mode != state.Stale) &&
+		(req.Datacenter == "" || req.Datacenter == h.datacenter())
+	f.send(request{name: op.Request(), readOnly: !req.Kind.Writes(), needsLeader: needsLeader, wait: req.Wait,
+		data: []byte(req.Value), serve: func(at *process, reply func(any, error)) {
+			w.startOp(client, at.host, req, func(op *history.Op) {
+				finish(op)
+				reply(op.Index, nil)
+			})
+		}}, func(_ []byte, err error) {
 		if err != nil {
 			op.Reply, op.End = history.Reply{Outcome: history.Refused, Err: err}, w.now
 			if !errors.Is(err, errNoServers) && !errors.Is(err, errUnreachable) && !errors.Is(err, state.ErrNoLeader) {
@@ -232,7 +234,9 @@ func (wt *watch) respond(rows []history.Row, index uint64) {
 	w := p.host.world
 	age := p.server.LastContact(p.now())
 	knownLeader := p.server.Status().Leader != ""
-	w.finishOp(wt.op, p.host, history.Reply{Outcome: history.Acked, Index: max(index, 1), Found: rows, Known: knownLeader, Age: age}, wt.done)
+	w.finishOp(wt.op, p.host, history.Reply{
+		Outcome: history.Acked, Index: max(index, 1), Found: rows, Known: knownLeader, Age: age,
+	}, wt.done)
 }
 
 // failWatches fails all pending blocking queries when the process stops.

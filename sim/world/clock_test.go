@@ -18,7 +18,8 @@ func TestClockToWorldReturnsEarliestTime(t *testing.T) {
 		local := c.offset + time.Duration(r.Int64N(1e15))
 		world := c.toWorld(local)
 		if c.toLocal(world) < local || c.toLocal(world-3) >= local {
-			t.Fatalf("clock %+v reads %v at %v and %v 3 ns earlier; want the earliest time at which it reads %v", c, c.toLocal(world), world, c.toLocal(world-3), local)
+			t.Fatalf("clock %+v reads %v at %v and %v 3 ns earlier; want the earliest time at which it reads %v",
+				c, c.toLocal(world), world, c.toLocal(world-3), local)
 		}
 	}
 	if (clock{drift: 500}).toWorld(never+5) != never {

@@ -27,9 +27,8 @@ func (r *runner) condition(args []string) (condition, error) {
 		subject, wantPresent, args = args[1], false, args[1:]
 	}
 	exists := func(has func(*host) bool) condition {
-		return condition{hosts: servers, ok: func(h *host) bool { return has(h) == wantPresent }, report: func(h *host) string {
-			return map[bool]string{true: "exists", false: "not found"}[has(h)]
-		}}
+		words := map[bool]string{true: "exists", false: "not found"}
+		return equals(servers, words[wantPresent], func(h *host) string { return words[has(h)] })
 	}
 	switch subject {
 	case "leader":
@@ -51,7 +50,9 @@ func (r *runner) condition(args []string) (condition, error) {
 	case "health":
 		return equals(leader, args[2], func(h *host) string { return statusWord(check.Health(view(h), args[1])) }), nil
 	case "status":
-		return equals(leader, args[3], func(h *host) string { return statusWord(h.proc.instanceStatus(args[1], args[2])) }), nil
+		return equals(leader, args[3], func(h *host) string {
+			return statusWord(h.proc.instanceStatus(args[1], args[2]))
+		}), nil
 	case "session":
 		return exists(func(h *host) bool { sess, _ := view(h).KV.Session(args[1], nil); return sess != nil }), nil
 	case "node":
@@ -78,20 +79,41 @@ func (r *runner) condition(args []string) (condition, error) {
 			report: func(h *host) string { return fmt.Sprintf("applied %d", view(h).Index) },
 		}, nil
 	case "down":
-		down := func() bool { h := r.hostNamed(args[1]); return h != nil && h.proc == nil }
-		return condition{clusterOK: down, hosts: agents, ok: func(*host) bool { return down() }, report: func(*host) string { return "running" }}, nil
+		return r.downCondition(args[1], agents), nil
 	case "queues":
-		limit, _ := strconv.Atoi(args[1])
-		queued := func(h *host) int { return h.proc.core.Stats().Queued }
-		return condition{hosts: agents, ok: func(h *host) bool { return queued(h) <= limit }, report: func(h *host) string { return strconv.Itoa(queued(h)) }}, nil
+		return queuesCondition(args[1], agents), nil
 	case "datacenters":
 		if r.datacenters == 0 {
 			return condition{}, fmt.Errorf("the scenario declares no datacenters")
 		}
 		// The count includes the server's own datacenter.
-		return equals(servers, args[1], func(h *host) string { return strconv.Itoa(1 + len(h.proc.wan.reachable)) }), nil
+		return equals(servers, args[1], func(h *host) string {
+			return strconv.Itoa(1 + len(h.proc.wan.reachable))
+		}), nil
 	}
 	return condition{}, fmt.Errorf("unknown expectation %q", subject)
+}
+
+// downCondition expects the named host to be down.
+func (r *runner) downCondition(name string, agents func() []*host) condition {
+	down := func() bool { h := r.hostNamed(name); return h != nil && h.proc == nil }
+	return condition{
+		clusterOK: down,
+		hosts:     agents,
+		ok:        func(*host) bool { return down() },
+		report:    func(*host) string { return "running" },
+	}
+}
+
+// queuesCondition expects every agent to have at most the given number of queued updates.
+func queuesCondition(number string, agents func() []*host) condition {
+	limit, _ := strconv.Atoi(number)
+	queued := func(h *host) int { return h.proc.core.Stats().Queued }
+	return condition{
+		hosts:  agents,
+		ok:     func(h *host) bool { return queued(h) <= limit },
+		report: func(h *host) string { return strconv.Itoa(queued(h)) },
+	}
 }
 
 // statusWord returns the word that scenarios use for a check status.
@@ -165,7 +187,9 @@ func (r *runner) votersCondition(list string) condition {
 	matches := func(h *host) bool { return report(h) == strings.Join(want, ",") }
 	servers := func() []*host { return r.runningServersIn(r.group) }
 	return condition{hosts: servers, ok: matches, report: report, clusterOK: func() bool {
-		return !slices.ContainsFunc(servers(), func(h *host) bool { return slices.Contains(want, h.name) && !matches(h) })
+		return !slices.ContainsFunc(servers(), func(h *host) bool {
+			return slices.Contains(want, h.name) && !matches(h)
+		})
 	}}
 }
 

@@ -105,7 +105,8 @@ func (c *conn) inbound() *link  { return c.to.link(c.from.host) }
 func (c *conn) dial() {
 	c.state = connDialing
 	start := c.world().now
-	c.from.after(c.outbound().reliableLatency(packetConnect, handshakeSize)+c.inbound().reliableLatency(packetConnect, handshakeSize), func() {
+	c.from.after(c.outbound().reliableLatency(packetConnect, handshakeSize)+
+		c.inbound().reliableLatency(packetConnect, handshakeSize), func() {
 		switch {
 		case c.outbound().blocks() || c.inbound().blocks():
 			c.from.after(start+dialTimeout-c.world().now, c.failDial)
@@ -133,13 +134,17 @@ func (c *conn) failDial() {
 // recordUnsent records that a message could not be sent.
 func (c *conn) recordUnsent(m server.PeerMessage) {
 	w := c.world()
-	w.recordDrop(w.recordSend(c.from.host, c.to, func() (string, story.About) { return peerText(m.Body), peerMetadata(m.Body) }), "no connection")
+	w.recordDrop(w.recordSend(c.from.host, c.to, func() (string, story.About) {
+		return peerText(m.Body), peerMetadata(m.Body)
+	}), "no connection")
 }
 
 // open sends the queued messages over the new connection.
 func (c *conn) open() {
 	queue := c.queue
-	*c = conn{from: c.from, to: c.to, deliverDueFunc: c.deliverDueFunc, state: connOpen, peerGeneration: c.to.generation}
+	*c = conn{
+		from: c.from, to: c.to, deliverDueFunc: c.deliverDueFunc, state: connOpen, peerGeneration: c.to.generation,
+	}
 	for _, m := range queue {
 		c.transmit(m)
 	}
@@ -155,7 +160,9 @@ func (c *conn) transmit(m server.PeerMessage) {
 	if c.world().trace.isVerbose() {
 		f.text = peerText(m.Body)
 	}
-	f.sendEvent = c.world().recordSend(c.from.host, c.to, func() (string, story.About) { return peerText(m.Body), peerMetadata(m.Body) })
+	f.sendEvent = c.world().recordSend(c.from.host, c.to, func() (string, story.About) {
+		return peerText(m.Body), peerMetadata(m.Body)
+	})
 	if n := c.inFlight.len(); n > 0 {
 		f.at = max(f.at, c.inFlight.all()[n-1].at)
 	}

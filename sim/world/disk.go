@@ -241,9 +241,11 @@ func (h *host) checkRecovery(oneIn int, moment any) {
 	}
 	switch {
 	case err != nil:
-		h.world.Fail(ruleStarts, []string{h.name}, "recovery would fail after a power failure now (%v): %v", moment, err)
+		h.world.Fail(ruleStarts, []string{h.name}, "recovery would fail after a power failure now (%v): %v",
+			moment, err)
 	case !h.world.check.MayStart(h, stored):
-		h.world.Fail(check.RuleSynced, []string{h.name}, "a power failure now (%v) could lose synced data, leaving this state: %s", moment, describeStored(stored))
+		h.world.Fail(check.RuleSynced, []string{h.name},
+			"a power failure now (%v) could lose synced data, leaving this state: %s", moment, describeStored(stored))
 	}
 }
 
@@ -293,7 +295,8 @@ var crashModes = map[string]struct {
 	survivors disk.CrashMode
 	kind      fault.Kind
 }{
-	"lost": {disk.KeepNone, fault.UnsyncedLost}, "torn": {disk.KeepTorn, fault.UnsyncedTorn}, "kept": {disk.KeepAll, fault.UnsyncedKept},
+	"lost": {disk.KeepNone, fault.UnsyncedLost}, "torn": {disk.KeepTorn, fault.UnsyncedTorn},
+	"kept": {disk.KeepAll, fault.UnsyncedKept},
 }
 
 // setCrashMode sets which unsynced writes survive a crash. With "any", the outcome is

@@ -58,7 +58,8 @@ func (r *runner) expect(st scenario.Step) error {
 	if l := r.leader(); l != nil && st.Args[0] == "leader" {
 		r.lastLeader = l
 	}
-	r.trace.line(r.now, "--", "%s: after %v", strings.Join(append([]string{"expect"}, st.Args...), " "), (r.now - start).Round(time.Millisecond))
+	r.trace.line(r.now, "--", "%s: after %v",
+		strings.Join(append([]string{"expect"}, st.Args...), " "), (r.now - start).Round(time.Millisecond))
 	return nil
 }
 

@@ -36,7 +36,8 @@ func mustExplain(t *testing.T, s *scenario.Scenario, o Options) (lines int) {
 	}
 	text := x.String()
 	last := x.Lines[len(x.Lines)-1]
-	if len(x.Lines) > 31 || last.Text != "invariant violated: "+x.Breach.Rule || !strings.Contains(text, x.Breach.Says) || !strings.Contains(text, "(sim/") {
+	if len(x.Lines) > 31 || last.Text != "invariant violated: "+x.Breach.Rule ||
+		!strings.Contains(text, x.Breach.Says) || !strings.Contains(text, "(sim/") {
 		t.Errorf("explanation (%d lines) is too long or incomplete:\n%s", len(x.Lines), text)
 	}
 	if slices.Contains(goldenExplanations, t.Name()) {

@@ -152,7 +152,8 @@ func TestFaultsFireAtConfiguredRate(t *testing.T) {
 // "crash=any" makes it random again.
 func TestCrashModeControlsUnsyncedWrites(t *testing.T) {
 	for mode, kind := range map[string]fault.Kind{"lost": fault.UnsyncedLost, "kept": fault.UnsyncedKept} {
-		sc, err := scenario.Parse("leaves", threeServers+"disk all sync=50ms crash="+mode+"\nput a 1 nowait=1 outcome=any\nwait 10ms\ncrash all\ndisk all crash=any\nrestart all\nexpect leader within 5s\n")
+		sc, err := scenario.Parse("leaves", threeServers+"disk all sync=50ms crash="+mode+
+			"\nput a 1 nowait=1 outcome=any\nwait 10ms\ncrash all\ndisk all crash=any\nrestart all\nexpect leader within 5s\n")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -156,7 +156,8 @@ func (d *datagram) checkRejected(receiver pool, now time.Duration, from netip.Ad
 	receiver.Packet(now, from, d.data)
 	after := receiver.Stats().Dropped
 	if after.Malformed+after.Version == before.Malformed+before.Version {
-		d.link.world.Fail(ruleCorruptRejected, hostNames([]*host{d.link.from, d.link.to}), "corrupt datagram %x was accepted", d.data)
+		d.link.world.Fail(ruleCorruptRejected, hostNames([]*host{d.link.from, d.link.to}),
+			"corrupt datagram %x was accepted", d.data)
 	}
 	d.link.world.ledger.Effect(fault.Flip)
 }
@@ -198,7 +199,9 @@ func (w *world) startExchange(from *process, s swim.Stream) {
 	if x.corrupt {
 		x.request.Data = outbound.flipBit(fault.Garble, x.request.Data)
 	}
-	syn, ack, request := outbound.reliableLatency(packetConnect, handshakeSize), inbound.reliableLatency(packetConnect, handshakeSize), outbound.reliableLatency(packetRequest, len(x.request.Data))
+	syn := outbound.reliableLatency(packetConnect, handshakeSize)
+	ack := inbound.reliableLatency(packetConnect, handshakeSize)
+	request := outbound.reliableLatency(packetRequest, len(x.request.Data))
 	w.after(syn, func() {
 		x.peer = x.to.proc
 		w.after(ack, func() {
@@ -276,7 +279,8 @@ func (x *exchange) serve(p *process) {
 	p.applyEffects()
 	if x.corrupt {
 		if err == nil {
-			w.Fail(ruleCorruptRejected, hostNames([]*host{x.from.host, x.to}), "corrupt exchange %x was accepted", x.request.Data)
+			w.Fail(ruleCorruptRejected, hostNames([]*host{x.from.host, x.to}), "corrupt exchange %x was accepted",
+				x.request.Data)
 		}
 		w.ledger.Effect(fault.Garble)
 	}
@@ -329,7 +333,9 @@ func (x *exchange) finish(data []byte, err error) {
 
 // recordSend records that one of the exchange's messages is sent.
 func (x *exchange) recordSend(from, to *host, kind string) {
-	x.sendEvent = x.world.recordSend(from, to, func() (string, story.About) { return x.text(kind)(), story.About{Topic: "exchange"} })
+	x.sendEvent = x.world.recordSend(from, to, func() (string, story.About) {
+		return x.text(kind)(), story.About{Topic: "exchange"}
+	})
 }
 
 func (x *exchange) text(kind string) func() string {

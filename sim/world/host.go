@@ -70,11 +70,12 @@ type host struct {
 	changedAt          time.Duration              // when the agent last started or stopped, or maintenance mode changed
 	impairedAt         time.Duration              // when recordImpairment last found it impaired
 	leaving            bool                       // it was asked to leave
-	autoRestart        bool                       // recovery has begun, so restart the agent if a pending shutdown stops it
-	shuttingDown       bool                       // it is shutting down gracefully
-	restartPending     bool                       // a step asked to restart it after the shutdown
-	removedByOperator  bool                       // it was removed from the Raft configuration on request
-	removedWhileDown   bool                       // it has been down since before an operator removed it
+	// recovery has begun, so restart the agent if a pending shutdown stops it
+	autoRestart       bool
+	shuttingDown      bool // it is shutting down gracefully
+	restartPending    bool // a step asked to restart it after the shutdown
+	removedByOperator bool // it was removed from the Raft configuration on request
+	removedWhileDown  bool // it has been down since before an operator removed it
 
 	inMaintenance map[string]bool // by service ID; "" is the whole host
 	rand          *rand.Rand
@@ -224,7 +225,8 @@ func (h *host) crash() {
 	h.world.logf(h.name, "crash: power fails")
 	h.emit(hostEvent{kind: scenario.Crashes})
 	h.loseUnsynced()
-	h.savedRegistrations.crash(kernel.Stream(h.world.seed, fmt.Sprintf("crash of what is kept %s %d", h.name, h.generation)))
+	h.savedRegistrations.crash(kernel.Stream(h.world.seed,
+		fmt.Sprintf("crash of what is kept %s %d", h.name, h.generation)))
 	h.stop()
 }
 

@@ -213,7 +213,9 @@ func (h *host) safeToWipe() bool {
 }
 
 func sameVoters(a, b raft.Configuration) bool {
-	return len(a.Voters) == len(b.Voters) && !slices.ContainsFunc(a.Voters, func(v raft.Peer) bool { return !b.IsVoter(v.ID) })
+	return len(a.Voters) == len(b.Voters) && !slices.ContainsFunc(a.Voters, func(v raft.Peer) bool {
+		return !b.IsVoter(v.ID)
+	})
 }
 
 func (r *runner) setProgram(st scenario.Step) error {
@@ -221,7 +223,9 @@ func (r *runner) setProgram(st scenario.Step) error {
 	if err != nil {
 		return err
 	}
-	version, ok := map[string]protocolVersion{"older": versionOlder, "newer": versionNewer, "same": versionCurrent}[st.Named["speaks"]]
+	version, ok := map[string]protocolVersion{
+		"older": versionOlder, "newer": versionNewer, "same": versionCurrent,
+	}[st.Named["speaks"]]
 	if !ok {
 		return fmt.Errorf("usage: %s", st.Usage())
 	}
@@ -250,7 +254,8 @@ func (r *runner) setClock(st scenario.Step) error {
 	}
 	jump, err := st.Duration("jump", 0)
 	if err != nil || jump < 0 {
-		return fmt.Errorf("jump=%s: must be a non-negative duration, because a monotonic clock never goes back", st.Named["jump"])
+		return fmt.Errorf("jump=%s: must be a non-negative duration, because a monotonic clock never goes back",
+			st.Named["jump"])
 	}
 	drift, hasDrift := st.Named["drift"]
 	n, err := strconv.ParseInt(drift, 10, 64)

@@ -65,7 +65,9 @@ func TestBuiltInScenarioMustFireAllFaults(t *testing.T) {
 		"servers 1 bootstrap=1\nwait 1s\nkill n1\nkill n1\nrestart n1\n", // n1 is already down at the second kill
 		"servers 1 bootstrap=1\nwait 1s\n",
 	} {
-		for text, hasUnfiredFault := range map[string]bool{text: false, text + "doom n1 at=install\nwait 1s\n": true, "when n1 snapshots: kill it\n" + text: true} {
+		for text, hasUnfiredFault := range map[string]bool{
+			text: false, text + "doom n1 at=install\nwait 1s\n": true, "when n1 snapshots: kill it\n" + text: true,
+		} {
 			s, err := scenario.Parse("kept", text)
 			if err != nil {
 				t.Fatal(err)

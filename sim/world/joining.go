@@ -182,21 +182,24 @@ func (f *forwarder) write(cmd []byte, done func(state.Result, error)) {
 }
 
 func (f *forwarder) nodeEntries(node string, done func(localcatalog.View, error)) {
-	f.send(request{name: "registrations of " + node, readOnly: true, needsLeader: true, data: []byte(node), serve: func(at *process, reply func(any, error)) {
-		localServer{at}.nodeEntries(node, func(v localcatalog.View, err error) { reply(v, err) })
-	}}, decodeResponse(done))
+	f.send(request{name: "registrations of " + node, readOnly: true, needsLeader: true,
+		data: []byte(node), serve: func(at *process, reply func(any, error)) {
+			localServer{at}.nodeEntries(node, func(v localcatalog.View, err error) { reply(v, err) })
+		}}, decodeResponse(done))
 }
 
 func (f *forwarder) node(name string, done func(*catalog.Node, error)) {
-	f.send(request{name: "node " + name, readOnly: true, data: []byte(name), serve: func(at *process, reply func(any, error)) {
-		localServer{at}.node(name, func(n *catalog.Node, err error) { reply(n, err) })
-	}}, decodeResponse(done))
+	f.send(request{name: "node " + name, readOnly: true, data: []byte(name),
+		serve: func(at *process, reply func(any, error)) {
+			localServer{at}.node(name, func(n *catalog.Node, err error) { reply(n, err) })
+		}}, decodeResponse(done))
 }
 
 func (f *forwarder) instances(service string, done func([]catalog.Instance, error)) {
-	f.send(request{name: "instances of " + service, readOnly: true, data: []byte(service), serve: func(at *process, reply func(any, error)) {
-		localServer{at}.instances(service, func(instances []catalog.Instance, err error) { reply(instances, err) })
-	}}, decodeResponse(done))
+	f.send(request{name: "instances of " + service, readOnly: true, data: []byte(service),
+		serve: func(at *process, reply func(any, error)) {
+			localServer{at}.instances(service, func(instances []catalog.Instance, err error) { reply(instances, err) })
+		}}, decodeResponse(done))
 }
 
 // decodeResponse returns a callback that decodes a JSON response and passes it to done.

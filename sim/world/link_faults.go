@@ -98,7 +98,8 @@ func (l *link) clogged() (until time.Duration, ok bool) {
 // blocksGossip reports whether gossip over the link either does not arrive or cannot be
 // decoded.
 func (l *link) blocksGossip() bool {
-	return l.cut != nil || l.clog.until > l.world.now || l.from.key.number != l.to.key.number || l.from.program.version == versionOlder
+	return l.cut != nil || l.clog.until > l.world.now || l.from.key.number != l.to.key.number ||
+		l.from.program.version == versionOlder
 }
 
 // cutIfIntact cuts the link, unless it is already cut.
@@ -250,7 +251,9 @@ func (r *runner) partition(st scenario.Step) error {
 	case "ring":
 		kind, separated = fault.Ring, func(i, j int) bool { return (j-i+n)%n != 1 && (i-j+n)%n != 1 }
 	case "bridge":
-		kind, separated = fault.Bridge, func(i, j int) bool { return i != half && j != half && (i < half) != (j < half) }
+		kind, separated = fault.Bridge, func(i, j int) bool {
+			return i != half && j != half && (i < half) != (j < half)
+		}
 	default:
 		return fmt.Errorf("usage: %s", st.Usage())
 	}

@@ -70,7 +70,8 @@ func (q *dnsQuery) attempt() {
 			instances[i].Node = q.proc.host.world.nodeOf(instances[i].Node)
 		}
 		if f := q.fetched["service "+q.service]; f.err != nil && err == nil {
-			q.proc.host.world.Fail(check.RuleDNSCatalog, []string{q.proc.host.name}, "%s: the catalog read failed (%v), but DNS reported no error", q.service, f.err)
+			q.proc.host.world.Fail(check.RuleDNSCatalog, []string{q.proc.host.name},
+				"%s: the catalog read failed (%v), but DNS reported no error", q.service, f.err)
 		}
 		slices.SortFunc(instances, check.ComparePlaces)
 		q.done(check.Answer{Places: instances, Err: err})
@@ -102,12 +103,16 @@ var _ dns.Source = (*dnsQuery)(nil)
 
 // Node implements dns.Source.
 func (q *dnsQuery) Node(_ context.Context, _, name string) (*catalog.Node, error) {
-	return getOrFetch(q, "node "+name, func(done func(*catalog.Node, error)) { q.proc.registry.servers.node(name, done) })
+	return getOrFetch(q, "node "+name, func(done func(*catalog.Node, error)) {
+		q.proc.registry.servers.node(name, done)
+	})
 }
 
 // Service implements dns.Source.
 func (q *dnsQuery) Service(_ context.Context, _, name string) ([]catalog.Instance, error) {
-	return getOrFetch(q, "service "+name, func(done func([]catalog.Instance, error)) { q.proc.registry.servers.instances(name, done) })
+	return getOrFetch(q, "service "+name, func(done func([]catalog.Instance, error)) {
+		q.proc.registry.servers.instances(name, done)
+	})
 }
 
 // ByAddress implements dns.Source. The simulator makes no reverse lookups.

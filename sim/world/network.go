@@ -68,7 +68,10 @@ type linkState struct {
 
 func newLink(from, to *host) *link {
 	w, name := from.world, "link "+from.name+" "+to.name
-	l := &link{world: w, from: from, to: to, distance: w.net.topology.between(from, to), rand: kernel.Stream(w.seed, name), datagramRand: kernel.Stream(w.seed, name+" datagrams"), streams: faultStreams{name: name}}
+	l := &link{
+		world: w, from: from, to: to, distance: w.net.topology.between(from, to), rand: kernel.Stream(w.seed, name),
+		datagramRand: kernel.Stream(w.seed, name+" datagrams"), streams: faultStreams{name: name},
+	}
 	if l.leavesDatacenter() {
 		l.override = &wanProfile
 	}

@@ -72,7 +72,8 @@ func (h *host) Datacenter() string {
 // impaired or restarted since the given time, and its disk has no faults.
 func (h *host) Well(since time.Duration) bool {
 	f := &h.faults
-	return h.proc != nil && h.TroubledAt() < since && h.storage.slowCause == nil && f.failNextSync == nil && f.rates == [fault.LastDiskRate + 1]fault.PPM{}
+	return h.proc != nil && h.TroubledAt() < since && h.storage.slowCause == nil && f.failNextSync == nil &&
+		f.rates == [fault.LastDiskRate + 1]fault.PPM{}
 }
 
 func (h *host) Agent() check.Agent {
@@ -232,7 +233,9 @@ func (w *world) Calm() bool {
 	if w.net.base.isUnreliable() {
 		w.disturbedAt = w.now
 	}
-	return w.now-w.disturbedAt > check.BoundStable && slices.ContainsFunc(w.runningServers(), func(h *host) bool { return h.proc.server.Status().Leading })
+	return w.now-w.disturbedAt > check.BoundStable && slices.ContainsFunc(w.runningServers(), func(h *host) bool {
+		return h.proc.server.Status().Leading
+	})
 }
 
 // maxStableLoss is the highest loss rate at which a network still counts as calm.
@@ -242,5 +245,6 @@ const maxStableLoss = fault.Million / 50
 // calm world.
 func (p *profile) isUnreliable() bool {
 	r := &p.rates
-	return r[fault.Loss]+r[fault.Flip] > maxStableLoss || r[fault.Burst]+r[fault.Tail]+r[fault.Garble]+r[fault.Reset] > 0
+	return r[fault.Loss]+r[fault.Flip] > maxStableLoss ||
+		r[fault.Burst]+r[fault.Tail]+r[fault.Garble]+r[fault.Reset] > 0
 }

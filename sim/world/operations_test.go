@@ -46,7 +46,8 @@ list b keys=b
 
 // Clients with the default mix produce every kind of operation and outcome.
 func TestDefaultMixCoversAllOperations(t *testing.T) {
-	sc, err := scenario.Parse("mix", busyCluster+"network delay=30ms\nwait 1s\ncrash all\nrestart all\nexpect leader within 10s\nwait 5s\nclients 1 stick=1 mix=put:1,watch:1\ncrash n2\nwait 5s\n")
+	sc, err := scenario.Parse("mix", busyCluster+
+		"network delay=30ms\nwait 1s\ncrash all\nrestart all\nexpect leader within 10s\nwait 5s\nclients 1 stick=1 mix=put:1,watch:1\ncrash n2\nwait 5s\n")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,8 @@ func TestOverlookExposesNextViolation(t *testing.T) {
 	for _, c := range []struct{ text, wantRule string }{
 		{splitBrain, "no other leader is elected during a lease"},
 		{"overlook no other leader is elected during a lease\n" + splitBrain, "reads are linearizable"},
-		{"overlook nobody else leads while a lease runs\n" + splitBrain, "reads are linearizable"}, // the invariant's name in an earlier release
+		// the invariant's name in an earlier release
+		{"overlook nobody else leads while a lease runs\n" + splitBrain, "reads are linearizable"},
 	} {
 		s, err := scenario.Parse("two-truths", c.text)
 		if err != nil {

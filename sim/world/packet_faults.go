@@ -106,7 +106,8 @@ func (l *link) takePlanned(kind string) (faults packetFault) {
 		if planned.count++; planned.count < planned.nth {
 			continue
 		}
-		faults.lost, faults.duplicated, faults.delay = faults.lost || planned.lost, faults.duplicated || planned.duplicated, faults.delay+planned.delay
+		faults.lost, faults.duplicated, faults.delay = faults.lost || planned.lost, faults.duplicated ||
+			planned.duplicated, faults.delay+planned.delay
 		planned.cause.fire()
 		planned.cause.recordEffect()
 		l.planned = slices.Delete(l.planned, i, i+1)
@@ -157,7 +158,9 @@ func (l *link) logPacket(kind string, faults packetFault) {
 	key := [3]string{l.from.name, l.to.name, kind}
 	packetLog.counts[key]++
 	if faults != (packetFault{}) {
-		packetLog.packets = append(packetLog.packets, faultedPacket{l.from.name, l.to.name, kind, packetLog.counts[key], l.world.now, faults})
+		packetLog.packets = append(packetLog.packets, faultedPacket{
+			l.from.name, l.to.name, kind, packetLog.counts[key], l.world.now, faults,
+		})
 	}
 }
 
@@ -204,7 +207,9 @@ func (r *runner) planFault(st scenario.Step, kind fault.Kind, faults packetFault
 		for _, b := range to {
 			if a != b {
 				l := a.link(b)
-				l.planned = append(l.planned, &plannedFault{kind: st.Args[2], nth: nth, packetFault: faults, cause: inj})
+				l.planned = append(l.planned, &plannedFault{
+					kind: st.Args[2], nth: nth, packetFault: faults, cause: inj,
+				})
 			}
 		}
 	}

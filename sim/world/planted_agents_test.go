@@ -44,7 +44,8 @@ var agentViolations = []struct {
 	rule, steps string
 	plant       func(r *runner, agent *host)
 }{
-	{"agent and catalog agree", "catalog-register a1 stray status=passing\nwait 1s\n", func(r *runner, _ *host) { r.check.Services.Quiet() }},
+	{"agent and catalog agree", "catalog-register a1 stray status=passing\nwait 1s\n",
+		func(r *runner, _ *host) { r.check.Services.Quiet() }},
 
 	{"DNS stays available", "", func(r *runner, a *host) {
 		r.setStableFor(2 * check.BoundStable)
@@ -56,14 +57,17 @@ var agentViolations = []struct {
 	}},
 	{"DNS stops returning critical instances", "turn a1 web critical\nwait 10s\n", func(r *runner, a *host) {
 		r.setStableFor(2 * check.BoundStable)
-		r.check.Discovery.LookedUp(a, "web", r.now, check.Answer{Places: []dns.Place{{Node: "a1", Port: uint16(a.app("web").def.Spec.Port)}}})
+		r.check.Discovery.LookedUp(a, "web", r.now, check.Answer{
+			Places: []dns.Place{{Node: "a1", Port: uint16(a.app("web").def.Spec.Port)}},
+		})
 	}},
 
 	{"prepared queries stop returning critical instances", "wait 10s\n", func(r *runner, a *host) {
 		r.setStableFor(2 * check.BoundStable)
 		a.app("web").status, a.app("web").since = catalog.Critical, 0 // without the agent noticing
 		web := dns.Place{Node: "a1", Port: uint16(a.app("web").def.Spec.Port)}
-		r.check.Discovery.Executed(r.hosts[0], r.hosts[0].proc.server.View(), &webQuery, r.now+time.Hour, check.Answer{Places: []dns.Place{web}})
+		r.check.Discovery.Executed(r.hosts[0], r.hosts[0].proc.server.View(), &webQuery,
+			r.now+time.Hour, check.Answer{Places: []dns.Place{web}})
 	}},
 
 	{"dead members are not resurrected", "", func(r *runner, a *host) {

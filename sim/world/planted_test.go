@@ -103,7 +103,9 @@ func TestDetectsEndlessRun(t *testing.T) {
 
 func TestDetectsAcknowledgedWriteMissingFromLog(t *testing.T) {
 	r := startCluster(t)
-	r.check.Answered(&history.Op{Ask: history.Ask{Key: "a"}, Reply: history.Reply{Index: 1 << 40, Outcome: history.Acked}, At: 1 << 40, Changed: true}, nil)
+	r.check.Answered(&history.Op{
+		Ask: history.Ask{Key: "a"}, Reply: history.Reply{Index: 1 << 40, Outcome: history.Acked}, At: 1 << 40, Changed: true,
+	}, nil)
 	r.check.Quiet()
 	r.wantFailure(t, "acknowledged writes are never lost")
 }
@@ -336,11 +338,15 @@ func TestReadResultsAreCheckedAgainstLog(t *testing.T) {
 		name, rule string
 		op         history.Op
 	}{
-		{"a list that mixes two states", "a list is a consistent snapshot", history.Op{Reply: history.Reply{Index: b.Index, Found: []history.Row{oldA, b}}}},
-		{"a list that omits an existing key", "a list is a consistent snapshot", history.Op{Reply: history.Reply{Index: b.Index, Found: []history.Row{b}}}},
-		{"a list out of order", "a list is a consistent snapshot", history.Op{Reply: history.Reply{Index: b.Index, Found: []history.Row{b, newA}}}},
+		{"a list that mixes two states", "a list is a consistent snapshot",
+			history.Op{Reply: history.Reply{Index: b.Index, Found: []history.Row{oldA, b}}}},
+		{"a list that omits an existing key", "a list is a consistent snapshot",
+			history.Op{Reply: history.Reply{Index: b.Index, Found: []history.Row{b}}}},
+		{"a list out of order", "a list is a consistent snapshot",
+			history.Op{Reply: history.Reply{Index: b.Index, Found: []history.Row{b, newA}}}},
 		{"an index of 0", "response indexes never decrease", history.Op{}},
-		{"an index below an earlier one", "response indexes never decrease", history.Op{Ask: history.Ask{Past: 2}, Reply: history.Reply{Index: 1}, Floor: []history.Floor{{Key: "a", Index: 2}}}},
+		{"an index below an earlier one", "response indexes never decrease",
+			history.Op{Ask: history.Ask{Past: 2}, Reply: history.Reply{Index: 1}, Floor: []history.Floor{{Key: "a", Index: 2}}}},
 	} {
 		c.op.Kind, c.op.Outcome, r.failed = history.List, history.Acked, nil
 		r.check.Answered(&c.op, r.hosts[0].proc)

@@ -99,7 +99,9 @@ func Play(s *scenario.Scenario, o Options) (Result, error) {
 	if err == nil {
 		r.logSkipped()
 	}
-	result := Result{Hash: r.trace.sum(), Virtual: r.now, Counts: r.counts, Ledger: r.ledger, Failure: r.failed, Marks: r.marks}
+	result := Result{
+		Hash: r.trace.sum(), Virtual: r.now, Counts: r.counts, Ledger: r.ledger, Failure: r.failed, Marks: r.marks,
+	}
 	if o.Record {
 		result.Record = &r.record.record
 	}
@@ -116,7 +118,9 @@ func (r *runner) runSteps() error {
 		}
 		err := r.runStep(st)
 		if st.Verb == "restart" && st.At == 0 { // the next step may depend on the restart
-			r.runUntil(r.now+requestTimeout, func() bool { return !slices.ContainsFunc(r.hosts, func(h *host) bool { return h.restartPending }) })
+			r.runUntil(r.now+requestTimeout, func() bool {
+				return !slices.ContainsFunc(r.hosts, func(h *host) bool { return h.restartPending })
+			})
 		}
 		if r.stepEndTimes != nil {
 			*r.stepEndTimes = append(*r.stepEndTimes, r.now)

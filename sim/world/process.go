@@ -290,7 +290,8 @@ func (p *process) deliverResponses(responses []server.Response) {
 	for _, resp := range responses {
 		done, ok := p.pending[resp.ID]
 		if !ok {
-			p.host.world.Fail(check.RuleOneAnswer, []string{p.host.name}, "request %d got a second response: %+v", resp.ID, resp)
+			p.host.world.Fail(check.RuleOneAnswer, []string{p.host.name}, "request %d got a second response: %+v",
+				resp.ID, resp)
 			return
 		}
 		delete(p.pending, resp.ID)
@@ -355,7 +356,8 @@ func (p *process) checkNotSpinning() {
 		p.tickedAt, p.ticks = p.host.world.now, 0
 	}
 	if p.ticks++; p.ticks > 1000 {
-		p.host.world.Fail(ruleDeadlines, []string{p.host.name}, "1000 ticks did not advance the deadline past %v", p.deadline())
+		p.host.world.Fail(ruleDeadlines, []string{p.host.name}, "1000 ticks did not advance the deadline past %v",
+			p.deadline())
 	}
 }
 
@@ -396,7 +398,8 @@ func (p *process) read(mode state.ReadMode, done func(server.Response)) {
 		done(resp)
 	}
 	p.runOrEnqueue(func() {
-		if mode == state.Stale && p.server.LastContact(p.now()) != server.UnknownAge || mode == state.Default && p.server.Current(p.now()) {
+		if mode == state.Stale && p.server.LastContact(p.now()) != server.UnknownAge ||
+			mode == state.Default && p.server.Current(p.now()) {
 			p.deliverResponses([]server.Response{{ID: id}})
 			return
 		}

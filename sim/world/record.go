@@ -110,8 +110,10 @@ func currentState(h *host) story.State {
 
 // storyKinds maps host event kinds to the kinds used in the record.
 var storyKinds = [...]story.Kind{
-	scenario.Says: story.Logged, scenario.Starts: story.Start, scenario.Crashes: story.Crash, scenario.Stops: story.Stop, scenario.Campaigns: story.Campaign,
-	scenario.Votes: story.Vote, scenario.Leads: story.Lead, scenario.StepsDown: story.StepDown, scenario.Follows: story.Follow,
+	scenario.Says: story.Logged, scenario.Starts: story.Start, scenario.Crashes: story.Crash,
+	scenario.Stops: story.Stop, scenario.Campaigns: story.Campaign,
+	scenario.Votes: story.Vote, scenario.Leads: story.Lead,
+	scenario.StepsDown: story.StepDown, scenario.Follows: story.Follow,
 	scenario.Truncates: story.Truncate, scenario.Appends: story.Append, scenario.Commits: story.Commit,
 	scenario.Applies: story.Apply, scenario.Snapshots: story.Snapshot,
 }
@@ -153,7 +155,9 @@ func (w *world) recordReceive(sendEvent int, from, to *host) {
 		return
 	}
 	s := w.record.record.Event(sendEvent)
-	w.record.begin(w, story.Event{Cause: sendEvent, Host: to.num, Peer: from.num, Kind: story.Receive, Text: s.Text, About: s.About})
+	w.record.begin(w, story.Event{
+		Cause: sendEvent, Host: to.num, Peer: from.num, Kind: story.Receive, Text: s.Text, About: s.About,
+	})
 }
 
 // recordDrop records that a message will not arrive, and why.
@@ -162,7 +166,9 @@ func (w *world) recordDrop(sendEvent int, reason string) {
 		return
 	}
 	s := w.record.record.Event(sendEvent)
-	w.record.add(w, story.Event{Cause: sendEvent, Host: s.Host, Peer: s.Peer, Kind: story.Drop, Text: reason, About: s.About})
+	w.record.add(w, story.Event{
+		Cause: sendEvent, Host: s.Host, Peer: s.Peer, Kind: story.Drop, Text: reason, About: s.About,
+	})
 }
 
 // recordLinkChange records that a link was cut or healed.
@@ -183,7 +189,9 @@ func (w *world) recordStall(sendEvent int) {
 		return
 	}
 	s := w.record.record.Event(sendEvent)
-	w.record.add(w, story.Event{Cause: sendEvent, Host: s.Host, Peer: s.Peer, Kind: story.Stall, Text: "the link is cut", About: s.About})
+	w.record.add(w, story.Event{
+		Cause: sendEvent, Host: s.Host, Peer: s.Peer, Kind: story.Stall, Text: "the link is cut", About: s.About,
+	})
 }
 
 // recordWipe records that a server's disk was erased or replaced.
@@ -215,7 +223,10 @@ func (w *world) recordStep(text string) {
 // recordOpRequest records that a client's request arrives at a server.
 func (w *world) recordOpRequest(op *history.Op, target *host) {
 	if w.record != nil {
-		op.Event = w.record.add(w, story.Event{Host: target.num, Peer: story.World, Kind: story.Request, Text: op.Request(), About: story.About{Key: op.Key}})
+		op.Event = w.record.add(w, story.Event{
+			Host: target.num, Peer: story.World, Kind: story.Request,
+			Text: op.Request(), About: story.About{Key: op.Key},
+		})
 		w.record.current = op.Event
 	}
 }
@@ -227,7 +238,9 @@ func (w *world) recordOpResponse(op *history.Op, from *host) {
 	}
 	w.record.add(w, story.Event{
 		Host: from.num, Peer: story.World, Kind: story.Response, Text: op.String(),
-		About: story.About{Key: op.Key, First: op.Index, Last: op.Index, Asked: op.Event, Failed: op.Outcome != history.Acked},
+		About: story.About{
+			Key: op.Key, First: op.Index, Last: op.Index, Asked: op.Event, Failed: op.Outcome != history.Acked,
+		},
 	})
 }
 
@@ -273,7 +286,8 @@ func peerMetadata(b server.PeerBody) story.About {
 // has none.
 func ConditionFor(k story.Kind) string {
 	switch k {
-	case story.Lead, story.Vote, story.Append, story.Commit, story.Crash, story.Stop, story.Start, story.StepDown, story.Truncate, story.Snapshot:
+	case story.Lead, story.Vote, story.Append, story.Commit, story.Crash, story.Stop,
+		story.Start, story.StepDown, story.Truncate, story.Snapshot:
 		i := slices.Index(storyKinds[:], k)
 		return scenario.KindNames[i]
 	}

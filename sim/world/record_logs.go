@@ -20,7 +20,8 @@ func (r *recorder) logAfter(h *host, k story.Kind) *story.Log {
 		return r.runningLog(h)
 	case h.spec.client:
 		return nil
-	case k == story.Crash, k == story.Stop, k == story.Wipe, k == story.Logged: // corruption and failed starts are trace lines
+	case k == story.Crash, k == story.Stop, k == story.Wipe, k == story.Logged:
+		// corruption and failed starts are trace lines
 		return storedLog(h)
 	}
 	return nil

@@ -79,7 +79,8 @@ func currentGrid(w *world) (entries, features map[string]string) {
 				}
 			}
 			for word, shown := range map[string]bool{
-				"empty": last == 0, "committed": row.Commit == last, "uncommitted": row.Commit < last, "lost": len(row.Lost) > 0, "compacted": row.Compacted > 0,
+				"empty": last == 0, "committed": row.Commit == last, "uncommitted": row.Commit < last,
+				"lost": len(row.Lost) > 0, "compacted": row.Compacted > 0,
 			} {
 				if shown {
 					features[name] += " " + word

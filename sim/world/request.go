@@ -45,7 +45,10 @@ func (f *forwarder) send(r request, done func(resp []byte, err error)) {
 		done(nil, errNoServers)
 		return
 	}
-	fwd := &forwardedRequest{request: r, from: f.proc, openConns: f.openConns, pool: &f.pool, cluster: &f.list.OwnCluster.Identity, done: done}
+	fwd := &forwardedRequest{
+		request: r, from: f.proc, openConns: f.openConns, pool: &f.pool,
+		cluster: &f.list.OwnCluster.Identity, done: done,
+	}
 	fwd.start(forward.Options{Redial: true})
 }
 
@@ -139,7 +142,9 @@ func (f *forwardedRequest) send(e forward.Effects) {
 func (f *forwardedRequest) probe(addr netip.AddrPort) {
 	var result forward.ProbeResult
 	failed := func() { f.pool.RecordProbe(f.from.now(), addr, forward.ProbeResult{}) }
-	c := &call{from: f.from, openConns: f.openConns, cluster: *f.cluster, onNotSent: failed, onLost: func(error) { failed() }}
+	c := &call{
+		from: f.from, openConns: f.openConns, cluster: *f.cluster, onNotSent: failed, onLost: func(error) { failed() },
+	}
 	c.onResponse = func([]byte, error) { f.pool.RecordProbe(f.from.now(), addr, result) }
 	c.request = request{name: "leader probe", serve: func(at *process, reply func(any, error)) {
 		st := at.server.Status()
@@ -176,7 +181,8 @@ func (c *call) connect(to *host) {
 		return
 	}
 	outbound, inbound := from.link(to), to.link(from)
-	c.from.after(outbound.reliableLatency(packetConnect, handshakeSize)+inbound.reliableLatency(packetConnect, handshakeSize), func() {
+	c.from.after(outbound.reliableLatency(packetConnect, handshakeSize)+
+		inbound.reliableLatency(packetConnect, handshakeSize), func() {
 		switch {
 		case c.finished:
 		case outbound.blocks() || inbound.blocks() || outbound.dropsRequest(portServer):
@@ -208,7 +214,8 @@ func (c *call) send(to *host) {
 		})
 	}
 	reset := func() {
-		w.transmit(tcpMessage{from: to, to: from, kind: packetResponse, name: "reset"}, lost(errReset), lost(errTimeout))
+		w.transmit(tcpMessage{from: to, to: from, kind: packetResponse, name: "reset"},
+			lost(errReset), lost(errTimeout))
 	}
 	w.transmit(tcpMessage{from, to, packetRequest, "request: " + c.name, c.data}, func() {
 		if to.proc == nil || to.generation != generation {
@@ -218,7 +225,8 @@ func (c *call) send(to *host) {
 		p := to.proc
 		p.runOrEnqueue(func() {
 			if !c.cluster.Accepts(p.server.Status().Identity) {
-				w.transmit(tcpMessage{to, from, packetResponse, "rejected: the agent belongs to another cluster", nil}, onCaller(c.onNotSent), lost(errTimeout))
+				w.transmit(tcpMessage{to, from, packetResponse, "rejected: the agent belongs to another cluster", nil},
+					onCaller(c.onNotSent), lost(errTimeout))
 				return
 			}
 			if from.spec.client {
@@ -230,7 +238,8 @@ func (c *call) send(to *host) {
 					return
 				}
 				b, err := encodeResponse(resp, err)
-				w.transmit(tcpMessage{to, from, packetResponse, "response: " + c.name, b}, onCaller(func() { c.onResponse(b, err) }), lost(errTimeout))
+				w.transmit(tcpMessage{to, from, packetResponse, "response: " + c.name, b},
+					onCaller(func() { c.onResponse(b, err) }), lost(errTimeout))
 			})
 		})
 	}, lost(errTimeout))
@@ -258,7 +267,9 @@ type tcpMessage struct {
 func (w *world) transmit(msg tcpMessage, arrive, lost func()) {
 	l, retry := msg.from.link(msg.to), retransmitAfter
 	deadline := w.now + sendTimeout
-	sendEvent := w.recordSend(msg.from, msg.to, func() (string, story.About) { return msg.name, story.About{Topic: "forward"} })
+	sendEvent := w.recordSend(msg.from, msg.to, func() (string, story.About) {
+		return msg.name, story.About{Topic: "forward"}
+	})
 	var try func()
 	try = func() {
 		switch {

@@ -54,7 +54,9 @@ func (r *runner) selectHosts(selector string) ([]*host, error) {
 	case "all":
 		return r.groupHosts(), nil
 	case "servers", "agents":
-		return slices.DeleteFunc(r.groupHosts(), func(h *host) bool { return h.spec.client != (selector == "agents") }), nil
+		return slices.DeleteFunc(r.groupHosts(), func(h *host) bool {
+			return h.spec.client != (selector == "agents")
+		}), nil
 	case "it":
 		if r.triggerHost == nil {
 			return nil, fmt.Errorf("\"it\" refers to no host: no trigger has fired")

@@ -175,7 +175,9 @@ func (h *host) deregister(id string) (bool, error) {
 	a.registeredAt, a.since = 0, h.world.now
 	a.ttlEpoch++
 	h.removeSavedService(id)
-	return true, h.proc.registry.update(func(now time.Duration, s *localcatalog.State) error { return s.RemoveService(now, id) })
+	return true, h.proc.registry.update(func(now time.Duration, s *localcatalog.State) error {
+		return s.RemoveService(now, id)
+	})
 }
 
 // removeSavedService deletes a service's saved definition, maintenance mode, and
@@ -196,8 +198,10 @@ func (h *host) onReaped(id string) {
 		return
 	}
 	// The agent's clock may run up to 5% fast, so allow a margin of 10%.
-	if c := a.check(); c == nil || c.Policy.DeregisterAfter == 0 || h.world.now-a.healthyAt < c.Policy.DeregisterAfter*9/10 {
-		h.world.Fail(ruleHealthyNotReaped, []string{h.name}, "the agent deregistered %s, although it saw a non-critical result at %.6fs", id, a.healthyAt.Seconds())
+	if c := a.check(); c == nil || c.Policy.DeregisterAfter == 0 ||
+		h.world.now-a.healthyAt < c.Policy.DeregisterAfter*9/10 {
+		h.world.Fail(ruleHealthyNotReaped, []string{h.name},
+			"the agent deregistered %s, although it saw a non-critical result at %.6fs", id, a.healthyAt.Seconds())
 	}
 	a.registeredAt, a.since = 0, h.world.now
 	a.ttlEpoch++

@@ -140,7 +140,8 @@ func (f *Failure) Error() string {
 	if len(f.Hosts) > 0 {
 		hosts = " on " + strings.Join(f.Hosts, ", ")
 	}
-	return fmt.Sprintf("%s: violated at %.6fs%s with seed %d: %s\n\treplay: %s", rule, f.At.Seconds(), hosts, f.Seed, f.Detail, f.Replay)
+	return fmt.Sprintf("%s: violated at %.6fs%s with seed %d: %s\n\treplay: %s",
+		rule, f.At.Seconds(), hosts, f.Seed, f.Detail, f.Replay)
 }
 
 // Fail ends the run with a failure, unless it has already failed. Any terms, indexes,
@@ -156,7 +157,9 @@ func (w *world) Fail(rule *check.Rule, hosts []string, format string, args ...an
 		where: check.Caller(1),
 	}
 	if w.record != nil {
-		f.event = w.record.add(w, story.Event{Host: story.World, Peer: story.World, Kind: story.Broken, Text: rule.Name})
+		f.event = w.record.add(w, story.Event{
+			Host: story.World, Peer: story.World, Kind: story.Broken, Text: rule.Name,
+		})
 	}
 	w.failed = f
 }

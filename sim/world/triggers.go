@@ -116,7 +116,9 @@ func (p *process) reportLogChanges(writes []raft.Write) {
 			p.host.emit(hostEvent{kind: scenario.Truncates, from: uint64(first), n: uint64(first)})
 		}
 		last = w.Entries[n-1].Index
-		p.host.emit(hostEvent{kind: scenario.Appends, from: uint64(first), n: uint64(last), text: fmt.Sprint(w.Entries[n-1].Term)})
+		p.host.emit(hostEvent{
+			kind: scenario.Appends, from: uint64(first), n: uint64(last), text: fmt.Sprint(w.Entries[n-1].Term),
+		})
 	}
 }
 
@@ -199,7 +201,8 @@ func (r *runner) scheduleStep(st scenario.Step) error {
 	}
 	r.at(st.Trap.Delay, func() {
 		r.timedStepLine = st.Line
-		r.disabledRules = append(r.disabledRules, ruleElects.Name, ruleProgress.Name, ruleQuorumAlive.Name, ruleQuorumCatalog.Name)
+		r.disabledRules = append(r.disabledRules, ruleElects.Name, ruleProgress.Name,
+			ruleQuorumAlive.Name, ruleQuorumCatalog.Name)
 		if err := r.runStep(st.Trap.Step); err != nil {
 			r.Fail(ruleStepsValid, nil, "line %d: %q: %v", st.Line, st.Text, err)
 		}
@@ -248,5 +251,6 @@ func (ev hostEvent) meets(c scenario.Condition, h, prev *host) bool {
 	if c.Who != "any" && c.Who != h.name && (c.Who != "it" || h != prev) {
 		return false
 	}
-	return strings.Contains(ev.text, c.Text) || ev.kind == scenario.Says && strings.Contains(former.Line(ev.text), c.Text)
+	return strings.Contains(ev.text, c.Text) ||
+		ev.kind == scenario.Says && strings.Contains(former.Line(ev.text), c.Text)
 }

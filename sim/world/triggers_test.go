@@ -16,13 +16,17 @@ func TestTriggers(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
 		{"event on any host", "when any leads: crash it" + three, `leader\n(.*\n)*.* crash: power fails`},
 		{"event on a named host", "when n1 starts, n2 votes: kill it" + three, `n2 +raft: votes for n1\n(.*\n)* .* n2 +stops: killed`},
-		{"sequence of events", "when n1 leads, after it appends 2: crash it" + three + "put a 1 outcome=any\n", `becomes leader\n(.*\n)*.* n1 +crash`},
-		{"second occurrence of a trace line", `when any says "votes for n1" #2: crash it` + three, `votes for n1\n.*\n?.* votes for n1\n.* crash`},
+		{"sequence of events", "when n1 leads, after it appends 2: crash it" + three + "put a 1 outcome=any\n",
+			`becomes leader\n(.*\n)*.* n1 +crash`},
+		{"second occurrence of a trace line",
+			`when any says "votes for n1" #2: crash it` + three, `votes for n1\n.*\n?.* votes for n1\n.* crash`},
 		{"delay", "when n1 leads, after 20ms: kill n1" + three + "wait 1s\n", `n1 +stops: killed`},
 		{"old syntax", `when any says "becomes leader" crash it` + three, `becomes leader\n.*\n?.* crash`},
-		{"released wording", `when n2 says "raft: uses the configuration of 1: ": kill it` + three + "wait 1s\n", `n2 +raft: uses the configuration at index 1: (.*\n)*.* n2 +stops: killed`},
+		{"released wording", `when n2 says "raft: uses the configuration of 1: ": kill it` + three + "wait 1s\n",
+			`n2 +raft: uses the configuration at index 1: (.*\n)*.* n2 +stops: killed`},
 		{"colon in a string", `when any says "raft: becomes leader": crash it` + three, `becomes leader\n.*\n?.* crash`},
-		{"commit index", three + "when n3 commits 4: isolate it\nput a 1\nput b 2\nput c 3\nput d 4\nput e 5\n", `put a=1 .*\n(.*\n)*.* isolate it`},
+		{"commit index", three + "when n3 commits 4: isolate it\nput a 1\nput b 2\nput c 3\nput d 4\nput e 5\n",
+			`put a=1 .*\n(.*\n)*.* isolate it`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s, err := scenario.Parse("trigger", c.text)

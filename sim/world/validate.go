@@ -67,7 +67,8 @@ func (r *runner) logSkipped() {
 				continue
 			}
 			for _, f := range l.planned {
-				r.logf("--", "skipped: the fault for %s -> %s %s #%d; only %d such packets were sent", h.name, l.to.name, f.kind, f.nth, f.count)
+				r.logf("--", "skipped: the fault for %s -> %s %s #%d; only %d such packets were sent",
+					h.name, l.to.name, f.kind, f.nth, f.count)
 			}
 		}
 	}

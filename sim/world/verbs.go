@@ -234,7 +234,8 @@ func (r *runner) quiet(st scenario.Step) error {
 		return nil
 	}
 	if r.timedStepLine > 0 {
-		r.trace.line(r.now, "--", "quiet: not checked, because the fault on line %d may still be active", r.timedStepLine)
+		r.trace.line(r.now, "--", "quiet: not checked, because the fault on line %d may still be active",
+			r.timedStepLine)
 		return nil
 	}
 	r.quietFor, _ = time.ParseDuration(st.Args[0]) // wait has already validated it
@@ -242,7 +243,8 @@ func (r *runner) quiet(st scenario.Step) error {
 	r.check.Quiet()
 	r.quietFor = 0
 	if r.failed == nil {
-		r.trace.line(r.now, "--", "quiet: all %schecks pass", map[bool]string{true: "other "}[len(r.uncheckedRules) > 0])
+		r.trace.line(r.now, "--", "quiet: all %schecks pass",
+			map[bool]string{true: "other "}[len(r.uncheckedRules) > 0])
 	}
 	return nil
 }

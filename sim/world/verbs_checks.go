@@ -18,7 +18,10 @@ import (
 // a passing TTL check whose TTL outlasts any run.
 func (r *runner) addCheck(st scenario.Step) error {
 	id := st.Args[1]
-	def := localcatalog.Check{ID: id, Name: id, ServiceID: st.Named["service"], Probe: localcatalog.Probe{Kind: localcatalog.KindTTL, TTL: 1000 * time.Hour}}
+	def := localcatalog.Check{
+		ID: id, Name: id, ServiceID: st.Named["service"],
+		Probe: localcatalog.Probe{Kind: localcatalog.KindTTL, TTL: 1000 * time.Hour},
+	}
 	if target, isAlias := st.Named["alias"]; isAlias {
 		def.Probe = localcatalog.Probe{Kind: localcatalog.KindAlias, Target: target}
 	} else {
@@ -33,7 +36,8 @@ func (r *runner) addCheck(st scenario.Step) error {
 			return false, nil
 		}
 		err := h.proc.registry.update(func(now time.Duration, s *localcatalog.State) error {
-			if h.savedRegistrations.hasCheck(id) { // remove the old check first, because an agent rejects a check ID that belongs to another service
+			if h.savedRegistrations.hasCheck(id) {
+				// remove the old check first, because an agent rejects a check ID that belongs to another service
 				if err := s.RemoveCheck(now, id); err != nil {
 					return err
 				}
@@ -56,7 +60,9 @@ func (r *runner) removeCheck(st scenario.Step) error {
 			return false, nil
 		}
 		h.markChecksChanged()
-		err := h.proc.registry.update(func(now time.Duration, s *localcatalog.State) error { return s.RemoveCheck(now, id) })
+		err := h.proc.registry.update(func(now time.Duration, s *localcatalog.State) error {
+			return s.RemoveCheck(now, id)
+		})
 		return true, errors.Join(err, h.savedRegistrations.remove("check "+id))
 	})
 }
@@ -71,8 +77,10 @@ func (r *runner) reload(st scenario.Step) error {
 	var files []localcatalog.Service
 	for i := range n {
 		files = append(files, localcatalog.Service{
-			Spec:   catalog.Service{Service: "filed", ID: fmt.Sprint("filed", i+1), Port: 7000 + i},
-			Checks: []localcatalog.Check{{Status: catalog.Passing, Probe: localcatalog.Probe{Kind: localcatalog.KindTTL, TTL: 1000 * time.Hour}}},
+			Spec: catalog.Service{Service: "filed", ID: fmt.Sprint("filed", i+1), Port: 7000 + i},
+			Checks: []localcatalog.Check{
+				{Status: catalog.Passing, Probe: localcatalog.Probe{Kind: localcatalog.KindTTL, TTL: 1000 * time.Hour}},
+			},
 		})
 	}
 	return r.eachAgent(st.Args[0], func(h *host) (bool, error) {
@@ -98,7 +106,9 @@ func (r *runner) tamper(st scenario.Step) error {
 		}
 		checks, services := h.proc.Checks(), h.proc.Services()
 		original := checks[rng.IntN(len(checks))].Check
-		reg := catalog.Registration{Node: catalog.Node{Node: h.name}, SkipNodeUpdate: true, Checks: []catalog.Check{original}}
+		reg := catalog.Registration{
+			Node: catalog.Node{Node: h.name}, SkipNodeUpdate: true, Checks: []catalog.Check{original},
+		}
 		c := &reg.Checks[0]
 		edits := []func(){
 			func() {
@@ -111,8 +121,12 @@ func (r *runner) tamper(st scenario.Step) error {
 			s := &services[rng.IntN(len(services))].Service
 			reg.Service = s
 			edits = append(edits,
-				func() { s.Port += 100 }, func() { s.Tags = append(s.Tags, "?") }, func() { s.Address = h.serviceAddress(9) }, func() { s.ID, s.Port = s.ID+"?", s.Port+200 },
-				func() { s.Meta = map[string]string{"by": "hand"} }, func() { s.Weights.Warning++ }, func() { s.EnableTagOverride = true })
+				func() { s.Port += 100 }, func() { s.Tags = append(s.Tags, "?") }, func() {
+					s.Address = h.serviceAddress(9)
+				}, func() { s.ID, s.Port = s.ID+"?", s.Port+200 },
+				func() { s.Meta = map[string]string{"by": "hand"} }, func() { s.Weights.Warning++ }, func() {
+					s.EnableTagOverride = true
+				})
 		}
 		edits[rng.IntN(len(edits))]()
 		r.disturbedAt = r.now

@@ -232,7 +232,8 @@ func (r *runner) createQuery(st scenario.Step) error {
 	if word := st.Named["failover"]; word != "" {
 		failover = strings.Split(word, ",")
 	}
-	return r.writeCatalog(st, workload.CreateQuery("id-"+st.Args[0], st.Args[0], st.Args[1], st.Named["session"], failover...))
+	return r.writeCatalog(st, workload.CreateQuery("id-"+st.Args[0],
+		st.Args[0], st.Args[1], st.Named["session"], failover...))
 }
 
 // executeStep executes a prepared query and waits for the response.

@@ -206,7 +206,8 @@ func (r *runner) setCrashPoint(st scenario.Step) error {
 		return err
 	}
 	kind, ok := map[string]fault.Kind{
-		"open": fault.CrashOpening, "save": fault.CrashSaving, "install": fault.CrashInstalling, "compact": fault.CrashCompacting,
+		"open": fault.CrashOpening, "save": fault.CrashSaving, "install": fault.CrashInstalling,
+		"compact": fault.CrashCompacting,
 	}[st.Named["at"]]
 	if !ok {
 		return fmt.Errorf("usage: %s", st.Usage())
@@ -277,7 +278,8 @@ func (r *runner) sendRestore(via *host, pending *pendingRestore, cmds [][]byte) 
 	via.proc.submit(cmds[0], func(resp server.Response) {
 		reply := history.Reply{Outcome: outcomeOf(history.Put, resp), Index: resp.Result.Index, Err: resp.Err}
 		switch {
-		case len(cmds) == 1 && reply.Outcome == history.Refused && resp.Err == nil && resp.Result.Err == "": // the leader is still loading the backup
+		case len(cmds) == 1 && reply.Outcome == history.Refused && resp.Err == nil && resp.Result.Err == "":
+			// the leader is still loading the backup
 			r.after(restoreRetryDelay, func() { r.sendRestore(via, pending, cmds) })
 		case len(cmds) == 1:
 			r.finishRestore(via, pending, reply)

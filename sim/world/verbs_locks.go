@@ -59,7 +59,9 @@ func (r *runner) lockStep(st scenario.Step, kind workload.LockKind) error {
 
 // newSession returns the session that a step describes.
 func (r *runner) newSession(st scenario.Step) (session kv.Session, err error) {
-	session = kv.Session{ID: st.Args[0], Behavior: kv.Behavior(cmp.Or(st.Named["behavior"], string(kv.BehaviorRelease)))}
+	session = kv.Session{
+		ID: st.Args[0], Behavior: kv.Behavior(cmp.Or(st.Named["behavior"], string(kv.BehaviorRelease))),
+	}
 	if session.TTL, err = st.Duration("ttl", 0); err != nil {
 		return session, err
 	}

@@ -87,7 +87,8 @@ func (r *runner) removeServers(st scenario.Step) error {
 	for _, h := range hs {
 		h.removedByOperator = true
 		wasDown, generation := h.proc == nil, h.generation
-		r.runOperatorCommand(r.inject(fault.Demote), "remove server "+h.name, server.RemovePeerCommand(h.id, ""), func() {
+		r.runOperatorCommand(r.inject(fault.Demote), "remove server "+
+			h.name, server.RemovePeerCommand(h.id, ""), func() {
 			h.removedWhileDown = wasDown && h.generation == generation
 		})
 	}
@@ -101,7 +102,8 @@ func (r *runner) transfer(st scenario.Step) error {
 		return err
 	}
 	for _, h := range hs {
-		r.runOperatorCommand(r.inject(fault.Transfer), "transfer leadership to "+h.name, server.TransferCommand(h.id), func() {})
+		r.runOperatorCommand(r.inject(fault.Transfer), "transfer leadership to "+
+			h.name, server.TransferCommand(h.id), func() {})
 	}
 	return nil
 }

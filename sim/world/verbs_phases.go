@@ -171,7 +171,10 @@ func (r *runner) progress(scenario.Step) error {
 	r.workloads().StopClients()
 	// Before the election's time limit starts, allow time for the servers to find each
 	// other's addresses.
-	r.runUntil(r.now+check.BoundRediscovery, func() bool { r.restartQuorum(); return r.quorumHasLeader() || r.quorumKnowsAddresses() })
+	r.runUntil(r.now+check.BoundRediscovery, func() bool {
+		r.restartQuorum()
+		return r.quorumHasLeader() || r.quorumKnowsAddresses()
+	})
 	for _, stage := range []struct {
 		rule    *check.Rule
 		timeout time.Duration
@@ -185,7 +188,8 @@ func (r *runner) progress(scenario.Step) error {
 		start := r.now
 		holds := func() bool { r.restartQuorum(); return stage.holds() }
 		ok := r.runUntil(r.now+stage.timeout, holds)
-		if !ok && stage.timeout == check.BoundGossip { // each reconnect attempt picks one dead member at random, so allow BoundGossip for each
+		if !ok && stage.timeout == check.BoundGossip {
+			// each reconnect attempt picks one dead member at random, so allow BoundGossip for each
 			ok = r.runUntil(r.now+time.Duration(r.maxDeadMembers()-1)*check.BoundGossip, holds)
 		}
 		if !ok {
@@ -222,7 +226,8 @@ func (r *runner) quorumHasLeader() bool {
 func (r *runner) quorumKnowsAddresses() bool {
 	for _, h := range r.quorum {
 		for _, other := range r.quorum {
-			if h != other && h.proc != nil && h.proc.server != nil && other.proc != nil && !h.proc.knowsAddressOf(other) {
+			if h != other && h.proc != nil && h.proc.server != nil && other.proc != nil &&
+				!h.proc.knowsAddressOf(other) {
 				return false
 			}
 		}
@@ -325,7 +330,8 @@ func (p *process) seesAlive(other *host) bool {
 func (r *runner) quorumPassing() func() bool {
 	return r.everyPairOnce(func(_, other *host) bool {
 		l := r.leader()
-		return l != nil && (!slices.Contains(r.quorum, l) || check.Health(l.proc.server.View(), other.name) == catalog.Passing)
+		return l != nil && (!slices.Contains(r.quorum, l) ||
+			check.Health(l.proc.server.View(), other.name) == catalog.Passing)
 	})
 }
 

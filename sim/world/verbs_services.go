@@ -60,7 +60,9 @@ func parseService(st scenario.Step, name string) (d localcatalog.Service, err er
 	c := localcatalog.Check{Notes: st.Named["notes"]}
 	switch st.Named["check"] {
 	case "", "http":
-		c.Probe = localcatalog.Probe{Kind: localcatalog.KindHTTP, Target: "http://localhost/health", Interval: interval, Timeout: interval}
+		c.Probe = localcatalog.Probe{
+			Kind: localcatalog.KindHTTP, Target: "http://localhost/health", Interval: interval, Timeout: interval,
+		}
 	case "ttl":
 		c.Probe = localcatalog.Probe{Kind: localcatalog.KindTTL, TTL: interval}
 	case "none":
@@ -160,14 +162,18 @@ func (r *runner) catalogRegister(st scenario.Step) error {
 	node, def := st.Args[0], catalog.Service{ID: cmp.Or(st.Named["id"], st.Args[1]), Service: st.Args[1]}
 	def.Weights = catalog.Weights{Passing: 1, Warning: 1}
 	reg := catalog.Registration{
-		Node:    catalog.Node{ID: st.Named["node-id"], Node: node, Address: cmp.Or(st.Named["address"], "192.0.2.1"), Datacenter: "dc1"},
+		Node: catalog.Node{
+			ID: st.Named["node-id"], Node: node, Address: cmp.Or(st.Named["address"], "192.0.2.1"), Datacenter: "dc1",
+		},
 		Service: &def,
 	}
 	if h := r.hostNamed(node); h != nil {
 		reg.SkipNodeUpdate = true
 	}
 	if status, ok := st.Named["status"]; ok {
-		reg.Checks = []catalog.Check{{Node: node, CheckID: "outside:" + def.ID, Name: "Manual check", Status: status, ServiceID: def.ID}}
+		reg.Checks = []catalog.Check{
+			{Node: node, CheckID: "outside:" + def.ID, Name: "Manual check", Status: status, ServiceID: def.ID},
+		}
 	}
 	return r.writeCatalog(st, state.RegisterCommand(reg))
 }
@@ -226,11 +232,13 @@ func (r *runner) lookupStep(st scenario.Step) error {
 		finished = true
 		r.logf("client", "dns: %s via %s: %v", st.Args[0], via.name, a)
 		if want >= 0 && len(a.Places) != want {
-			r.Fail(ruleExpectations, []string{via.name}, "line %d: %q: %v, want %d instances", st.Line, st.Text, a, want)
+			r.Fail(ruleExpectations, []string{via.name}, "line %d: %q: %v, want %d instances",
+				st.Line, st.Text, a, want)
 		}
 	})
 	if !nowait && !r.runUntil(r.now+requestTimeout, func() bool { return finished }) {
-		r.Fail(check.RuleOneAnswer, []string{via.name}, "line %d: %q: no response within %v", st.Line, st.Text, requestTimeout)
+		r.Fail(check.RuleOneAnswer, []string{via.name}, "line %d: %q: no response within %v",
+			st.Line, st.Text, requestTimeout)
 	}
 	return nil
 }

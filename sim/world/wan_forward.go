@@ -40,7 +40,9 @@ func (m *wanMember) send(to, from string, r request, prevTrip *check.Trip, done 
 		// The request reached the wrong datacenter.
 		at.wan.send(to, h.datacenter(), r, trip, func(b []byte, err error) { reply(json.RawMessage(b), err) })
 	}
-	f := &forwardedRequest{request: r, from: m.proc, openConns: m.openConns, pool: pool, cluster: new(agenttags.Identity)}
+	f := &forwardedRequest{
+		request: r, from: m.proc, openConns: m.openConns, pool: pool, cluster: new(agenttags.Identity),
+	}
 	f.done = func(resp []byte, err error) {
 		trip.Ends()
 		done(resp, err)
@@ -60,7 +62,9 @@ func (w *world) forwardToDatacenter(op *history.Op, from *host, done func(*histo
 	serve := func(at *process, reply func(any, error)) {
 		remoteOp := op
 		if !isWrite {
-			remoteOp = &history.Op{Ask: op.Ask, Client: op.Client, Via: at.host.name, Group: at.host.group, Begin: w.now}
+			remoteOp = &history.Op{
+				Ask: op.Ask, Client: op.Client, Via: at.host.name, Group: at.host.group, Begin: w.now,
+			}
 			w.check.Begun(remoteOp)
 		}
 		w.serveOp(remoteOp, at.host, func(op *history.Op) {
@@ -72,7 +76,10 @@ func (w *world) forwardToDatacenter(op *history.Op, from *host, done func(*histo
 			reply(op.Index, nil)
 		})
 	}
-	r := request{name: op.Request(), readOnly: !isWrite, needsLeader: isWrite || op.Mode != state.Stale, wait: op.Wait, data: []byte(op.Value), serve: serve}
+	r := request{
+		name: op.Request(), readOnly: !isWrite, needsLeader: isWrite || op.Mode != state.Stale,
+		wait: op.Wait, data: []byte(op.Value), serve: serve,
+	}
 	from.proc.wan.send(op.Datacenter, "", r, nil, func(_ []byte, err error) {
 		if err == nil {
 			done(result)
@@ -140,26 +147,31 @@ const failoverTimeout = 3500 * time.Millisecond
 
 // query executes a prepared query in another datacenter. The query does not have to be
 // stored there.
-func (m *wanMember) query(to string, q *catalog.Query, seed uint64, timeout time.Duration, done func([]catalog.Instance, error)) {
+func (m *wanMember) query(to string, q *catalog.Query, seed uint64,
+	timeout time.Duration, done func([]catalog.Instance, error)) {
 	w := m.proc.host.world
 	serve := func(at *process, reply func(any, error)) {
 		v, start := at.server.View(), w.now
-		instances := v.Catalog.Execute(q, catalog.QuerySource{Node: at.host.name}, catalog.RemoteDatacenters{}, rand.New(rand.NewPCG(seed, 1))).Instances
+		instances := v.Catalog.Execute(q, catalog.QuerySource{Node: at.host.name},
+			catalog.RemoteDatacenters{}, rand.New(rand.NewPCG(seed, 1))).Instances
 		w.check.Discovery.Executed(at.host, v, q, start, toAnswer(instances))
 		reply(instances, nil)
 	}
-	m.send(to, "", request{name: "query " + q.Name, readOnly: true, data: []byte(q.Name), serve: serve, timeout: timeout}, nil, decodeResponse(done))
+	m.send(to, "", request{
+		name: "query " + q.Name, readOnly: true, data: []byte(q.Name), serve: serve, timeout: timeout,
+	}, nil, decodeResponse(done))
 }
 
 // executeQuery forwards a prepared query to a server for execution.
 func (f *forwarder) executeQuery(name string, rng *rand.Rand, done func(check.Answer)) {
 	var result check.Answer
-	f.send(request{name: "query " + name, readOnly: true, data: []byte(name), serve: func(at *process, reply func(any, error)) {
-		at.host.world.executeQuery(at.host, name, rng, func(a check.Answer) {
-			result = a
-			reply(nil, nil)
-		})
-	}}, func(_ []byte, err error) {
+	f.send(request{name: "query " + name, readOnly: true, data: []byte(name),
+		serve: func(at *process, reply func(any, error)) {
+			at.host.world.executeQuery(at.host, name, rng, func(a check.Answer) {
+				result = a
+				reply(nil, nil)
+			})
+		}}, func(_ []byte, err error) {
 		if err != nil {
 			result = check.Answer{Err: err}
 		}

@@ -95,7 +95,9 @@ func (w workloadWorld) Restore(client string, at check.Host, backup []byte) {
 	r.restores++
 	commands := model.Restore(uint64(r.restores), backup, 4096)
 	// For the client invariants, a restore counts as deleting all keys.
-	op := &history.Op{Ask: history.Ask{Kind: history.DeleteTree}, Client: client, Via: via.name, Group: via.group, Begin: r.now}
+	op := &history.Op{
+		Ask: history.Ask{Kind: history.DeleteTree}, Client: client, Via: via.name, Group: via.group, Begin: r.now,
+	}
 	r.check.Begun(op)
 	r.check.Restores([]*history.Op{op}, commands[len(commands)-1])
 	r.logf(client, "restores its backup")

@@ -48,7 +48,8 @@ func (c Coordinate) Valid() bool {
 			return false
 		}
 	}
-	return within(c.Error, 0, ErrorMax) && within(c.Adjustment, -maxComponent, maxComponent) && within(c.Height, 0, maxComponent)
+	return within(c.Error, 0, ErrorMax) && within(c.Adjustment, -maxComponent, maxComponent) &&
+		within(c.Height, 0, maxComponent)
 }
 
 // within reports whether v is in range. It is false for NaN.

@@ -246,7 +246,8 @@ func FuzzReply(f *testing.F) {
 			return
 		}
 		out := AppendReply(nil, reply)
-		if again, err := DecodeReply(out); err != nil || again.Err != reply.Err || !slices.Equal(again.Keys, reply.Keys) || len(out) > MaxControl {
+		if again, err := DecodeReply(out); err != nil || again.Err != reply.Err ||
+			!slices.Equal(again.Keys, reply.Keys) || len(out) > MaxControl {
 			t.Fatalf("round trip of %v = %v, %v", reply, again, err)
 		}
 	})

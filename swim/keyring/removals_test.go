@@ -59,7 +59,8 @@ func TestFullRemovalLogDropsOldestKey(t *testing.T) {
 	b := AppendRemovals(nil, h)
 	h, err := DecodeRemovals(b)
 	if err != nil || len(b) > MaxRemovalsSize || h.Removed(nthKey(0)) || !h.Removed(nthKey(1)) || !h.Removed(nthKey(maxRecords)) {
-		t.Errorf("decoded %d records from %d bytes, error %v; want all but the oldest key, within MaxRemovalsSize", len(h.records), len(b), err)
+		t.Errorf("decoded %d records from %d bytes, error %v; want all but the oldest key, within MaxRemovalsSize",
+			len(h.records), len(b), err)
 	}
 }
 

@@ -130,7 +130,9 @@ func testDatagramToClosedEdge(t *testing.T, n Network) {
 	a, b, closed := newRecorder(t, n), newRecorder(t, n), newRecorder(t, n)
 	closed.edge.Close()
 	for i := range 3 {
-		a.edge.Do([]swim.Packet{{To: closed.edge.Addr, Data: pattern(i, 10)}, {To: b.edge.Addr, Data: pattern(i, 10)}}, nil)
+		a.edge.Do([]swim.Packet{
+			{To: closed.edge.Addr, Data: pattern(i, 10)}, {To: b.edge.Addr, Data: pattern(i, 10)},
+		}, nil)
 		n.Until(t, "the other datagram arrives", func() bool { return len(b.packets) == i+1 })
 	}
 	if len(closed.packets) > 0 {
@@ -154,7 +156,8 @@ func testExchanges(t *testing.T, n Network) {
 	for _, s := range requests {
 		r := a.replies[s.ID]
 		if len(r) != 1 || r[0].err != nil || !bytes.Equal(r[0].data, append([]byte("re: "), s.Data...)) {
-			t.Errorf("exchange %d of %d bytes: got %d replies, error %v; want one reply that echoes the request", s.ID, len(s.Data), len(r), r[0].err)
+			t.Errorf("exchange %d of %d bytes: got %d replies, error %v; want one reply that echoes the request",
+				s.ID, len(s.Data), len(r), r[0].err)
 		}
 	}
 }

@@ -113,7 +113,9 @@ func TestCachedDiscoveryDocumentSurvivesOneHourOutage(t *testing.T) {
 }
 
 func TestDiscoveryRejectsOtherIssuerAndPlainHTTP(t *testing.T) {
-	for _, doc := range []string{`{"jwks_uri": "http://issuer.test/keys"}`, `{"issuer": "https://other.test", "jwks_uri": "https://issuer.test/keys"}`} {
+	for _, doc := range []string{
+		`{"jwks_uri": "http://issuer.test/keys"}`, `{"issuer": "https://other.test", "jwks_uri": "https://issuer.test/keys"}`,
+	} {
 		withIssuer(t, discoveryConfig, func(f *fakeIssuer) {
 			f.bodies.Store(discoveryPath, doc)
 			f.checkLoginAfter(0, "1", false)
@@ -166,7 +168,8 @@ func TestJWKUsageRestrictionsAreEnforced(t *testing.T) {
 		`,"alg":"ES256"`: false, `,"kid":"2"`: false, `,"kty":"EC"`: false, `,"d":"AA"`: false,
 	} {
 		withIssuer(t, jwksConfig, func(f *fakeIssuer) {
-			f.publish(`7`, `null`, `{"kty":"RSA","n":5,"e":"AQAB"}`, `{"kty":"oct","k":"AA"}`, `{"kty":"EC","crv":"P-256"}`, jwkOf("1", extra), jwkOf("2", ""))
+			f.publish(`7`, `null`, `{"kty":"RSA","n":5,"e":"AQAB"}`,
+				`{"kty":"oct","k":"AA"}`, `{"kty":"EC","crv":"P-256"}`, jwkOf("1", extra), jwkOf("2", ""))
 			if err := f.login("1"); (err == nil) != want {
 				f.t.Errorf("JWK with %s: unexpected login result: %v", extra, err)
 			}

@@ -72,7 +72,8 @@ func (j *jwt) validate() error {
 	}
 	for i, k := range j.keys {
 		if !slices.ContainsFunc(algorithms, k.supports) {
-			return fmt.Errorf("Config.JWTValidationPubKeys: entry %d must be an RSA key of %d to %d bits, or a P-256, P-384, P-521 or Ed25519 key", i+1, minRSABits, maxRSABits)
+			return fmt.Errorf("Config.JWTValidationPubKeys: entry %d must be an RSA key of %d to %d bits, or a P-256, P-384, P-521 or Ed25519 key",
+				i+1, minRSABits, maxRSABits)
 		}
 	}
 	if j.issuer != nil {
@@ -113,7 +114,8 @@ func (j *jwt) Verify(ctx context.Context, bearer string, now time.Time) (Claims,
 	if claims == nil {
 		return Claims{}, invalidToken("its claims are not a JSON object with unique names")
 	}
-	if err := cmp.Or(checkTypes(claims, "claim", claimTypes), j.checkClaims(claims, float64(now.UnixMilli())/1000)); err != nil {
+	if err := cmp.Or(checkTypes(claims, "claim", claimTypes),
+		j.checkClaims(claims, float64(now.UnixMilli())/1000)); err != nil {
 		return Claims{}, err
 	}
 	return j.mapClaims(claims)
@@ -137,7 +139,9 @@ func (j *jwt) checkClaims(claims object, now float64) error {
 		return invalidToken("it is not valid yet")
 	case j.BoundIssuer != "" && claims["iss"] != j.BoundIssuer:
 		return invalidToken("its issuer does not match BoundIssuer")
-	case (claims["aud"] != nil || len(j.BoundAudiences) > 0) && !slices.ContainsFunc(audiences, func(a string) bool { return slices.Contains(j.BoundAudiences, a) }):
+	case (claims["aud"] != nil || len(j.BoundAudiences) > 0) && !slices.ContainsFunc(audiences, func(a string) bool {
+		return slices.Contains(j.BoundAudiences, a)
+	}):
 		return invalidToken("its audience is not in BoundAudiences")
 	}
 	return nil

@@ -75,7 +75,8 @@ func (k key) verifies(t signedToken) bool {
 		return rsa.VerifyPKCS1v15(public, hash, h.Sum(nil), t.signature) == nil
 	case *ecdsa.PublicKey:
 		n := coordinateSize(public.Curve)
-		return len(t.signature) == 2*n && ecdsa.Verify(public, h.Sum(nil), bigInt(t.signature[:n]), bigInt(t.signature[n:]))
+		return len(t.signature) == 2*n &&
+			ecdsa.Verify(public, h.Sum(nil), bigInt(t.signature[:n]), bigInt(t.signature[n:]))
 	}
 	return false
 }
@@ -132,7 +133,9 @@ func publicKey(jwk object) crypto.PublicKey {
 		return decodeBase64(strings.TrimRight(text, "=")) // some issuers add padding
 	}
 	crv, _ := jwk["crv"].(string)
-	curve := map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": elliptic.P384(), "P-521": elliptic.P521()}[crv]
+	curve := map[string]elliptic.Curve{
+		"P-256": elliptic.P256(), "P-384": elliptic.P384(), "P-521": elliptic.P521(),
+	}[crv]
 	switch kty, e := jwk["kty"], bigInt(field("e")); {
 	case kty == "RSA" && e.BitLen() >= 2 && e.BitLen() <= 31:
 		return &rsa.PublicKey{N: bigInt(field("n")), E: int(e.Int64())}
@@ -140,7 +143,8 @@ func publicKey(jwk object) crypto.PublicKey {
 		return ed25519.PublicKey(field("x"))
 	case kty == "EC" && curve != nil && len(field("x")) == coordinateSize(curve):
 		// The prefix 4 marks an uncompressed point (SEC 1, 2.3.3).
-		if key, err := ecdsa.ParseUncompressedPublicKey(curve, slices.Concat([]byte{4}, field("x"), field("y"))); err == nil {
+		if key, err := ecdsa.ParseUncompressedPublicKey(curve,
+			slices.Concat([]byte{4}, field("x"), field("y"))); err == nil {
 			return key
 		}
 	}

@@ -37,14 +37,20 @@ func (k *kubernetes) validate() error { return checkURL("Host", k.Host) }
 func (k *kubernetes) Example() Claims { return serviceAccount("x", "x", "x") }
 
 func serviceAccount(namespace, name, uid string) Claims {
-	return Claims{Values: map[string]string{"serviceaccount.namespace": namespace, "serviceaccount.name": name, "serviceaccount.uid": uid}}
+	return Claims{
+		Values: map[string]string{
+			"serviceaccount.namespace": namespace, "serviceaccount.name": name, "serviceaccount.uid": uid,
+		},
+	}
 }
 
 func (k *kubernetes) Verify(ctx context.Context, bearer string, _ time.Time) (Claims, error) {
 	if bearer == "" {
 		return Claims{}, invalidToken("it is empty")
 	}
-	body, _ := json.Marshal(map[string]any{"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": map[string]string{"token": bearer}})
+	body, _ := json.Marshal(map[string]any{
+		"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": map[string]string{"token": bearer},
+	})
 	var review struct {
 		Status struct {
 			Authenticated bool
@@ -57,7 +63,8 @@ func (k *kubernetes) Verify(ctx context.Context, bearer string, _ time.Time) (Cl
 	}
 	account, isAccount := strings.CutPrefix(review.Status.User.Username, "system:serviceaccount:")
 	namespace, name, _ := strings.Cut(account, ":")
-	if !review.Status.Authenticated || review.Status.Error != "" || !isAccount || namespace == "" || name == "" || strings.Contains(name, ":") {
+	if !review.Status.Authenticated || review.Status.Error != "" || !isAccount || namespace == "" ||
+		name == "" || strings.Contains(name, ":") {
 		return Claims{}, invalidToken("Kubernetes does not recognize it as a service account token")
 	}
 	name, err := k.serviceName(ctx, namespace, name)
@@ -76,7 +83,8 @@ func (k *kubernetes) serviceName(ctx context.Context, namespace, name string) (s
 	var account struct {
 		Metadata struct{ Annotations map[string]string }
 	}
-	err := k.call(ctx, http.MethodGet, "/api/v1/namespaces/"+url.PathEscape(namespace)+"/serviceaccounts/"+url.PathEscape(name), nil, &account)
+	err := k.call(ctx, http.MethodGet,
+		"/api/v1/namespaces/"+url.PathEscape(namespace)+"/serviceaccounts/"+url.PathEscape(name), nil, &account)
 	if err != nil && !errors.Is(err, statusError(http.StatusForbidden)) {
 		return "", err
 	}

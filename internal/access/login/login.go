@@ -100,7 +100,9 @@ func newClient(n network.Network, ca string) (*http.Client, error) {
 		return n.DialContext(ctx, kind, address)
 	}
 	return &http.Client{Timeout: fetchTimeout, CheckRedirect: checkRedirect,
-		Transport: &http.Transport{DialContext: dial, TLSClientConfig: config, Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}}, nil
+		Transport: &http.Transport{
+			DialContext: dial, TLSClientConfig: config, Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute,
+		}}, nil
 }
 
 var errDowngrade = errors.New("an https URL leads to a URL without TLS")

@@ -58,14 +58,16 @@ func newMethod(t testing.TB, kind, format string, args ...any) Method {
 func newFixedKeyMethod(t testing.TB) Method {
 	der, _ := x509.MarshalPKIXPublicKey(edKey.Public())
 	return newMethod(t, "jwt", `{"JWTValidationPubKeys": [%q], "BoundIssuer": "ci", "BoundAudiences": ["praetor"],
-		"ClaimMappings": {"/kubernetes.io/namespace": "ns"}, "ListClaimMappings": {"groups": "groups"}}`, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
+		"ClaimMappings": {"/kubernetes.io/namespace": "ns"}, "ListClaimMappings": {"groups": "groups"}}`,
+		pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
 }
 
 const validClaims = `{"iss":"ci","aud":["x","praetor"],"exp":2000100,"kubernetes.io":{"namespace":"shop"},"groups":["a",12345678901]}`
 
 func TestOnlyValidJWTIsAccepted(t *testing.T) {
 	m := newFixedKeyMethod(t)
-	if c, err := m.Verify(t.Context(), sign(edKey, "EdDSA", validClaims), now); err != nil || fmt.Sprint(c) != "{map[value.ns:shop] map[list.groups:[a 12345678901]]}" {
+	if c, err := m.Verify(t.Context(), sign(edKey, "EdDSA", validClaims), now); err != nil ||
+		fmt.Sprint(c) != "{map[value.ns:shop] map[list.groups:[a 12345678901]]}" {
 		t.Fatal(c, err)
 	}
 	_, unknownKey, _ := ed25519.GenerateKey(nil)
@@ -73,8 +75,9 @@ func TestOnlyValidJWTIsAccepted(t *testing.T) {
 	for bearer, wantErr := range map[string]string{
 		sign(unknownKey, "EdDSA", validClaims): "none of the keys", sign(edKey, "RS256", validClaims): "none of the keys",
 		sign(nil, "none", validClaims): "algorithm", sign(edKey, "HS256", validClaims): "algorithm", "a.b": "not a signed JWT",
-		signModified("2000100", "1999900"): "expired", signModified(`"exp"`, `"x"`): "expired", signModified(`"exp"`, `"nbf"`): "not valid yet",
-		signModified(`"ci"`, `"cd"`): "issuer", signModified("praetor", "vault"): "audience", signModified(`"aud"`, `"x"`): "audience",
+		signModified("2000100", "1999900"): "expired", signModified(`"exp"`, `"x"`): "expired",
+		signModified(`"exp"`, `"nbf"`): "not valid yet",
+		signModified(`"ci"`, `"cd"`):   "issuer", signModified("praetor", "vault"): "audience", signModified(`"aud"`, `"x"`): "audience",
 	} {
 		if _, err := m.Verify(t.Context(), bearer, now); !errors.Is(err, ErrInvalidToken) || !strings.Contains(err.Error(), wantErr) {
 			t.Errorf("want an error containing %q, got %v", wantErr, err)
@@ -115,7 +118,8 @@ func TestKubernetesTokenReview(t *testing.T) {
 	}))
 	defer cluster.Close()
 	m := newMethod(t, "kubernetes", `{"Host": %q, "CACert": %q, "ServiceAccountJWT": "reviewer"}`, cluster.URL, caOf(cluster))
-	if c, err := m.Verify(t.Context(), "pod", now); err != nil || c.Values["serviceaccount.namespace"] != "shop" || c.Values["serviceaccount.name"] != "web" {
+	if c, err := m.Verify(t.Context(), "pod", now); err != nil || c.Values["serviceaccount.namespace"] != "shop" ||
+		c.Values["serviceaccount.name"] != "web" {
 		t.Error(c, err)
 	}
 	if _, err := m.Verify(t.Context(), "guess", now); !errors.Is(err, ErrInvalidToken) {

@@ -57,9 +57,11 @@ func TestMalformedJWSIsRejected(t *testing.T) {
 
 // Reference: RFC 7519, section 4.
 func TestClaimOfWrongTypeIsRejected(t *testing.T) {
-	m := newMethod(t, "jwt", "%s", configOf(edKey.Public(), `, "ClaimMappings": {"env": "env", "/a/0/b": "b"}, "ListClaimMappings": {"groups": "g"}`))
+	m := newMethod(t, "jwt", "%s",
+		configOf(edKey.Public(), `, "ClaimMappings": {"env": "env", "/a/0/b": "b"}, "ListClaimMappings": {"groups": "g"}`))
 	for _, member := range []string{
-		`"nbf":"9999999"`, `"nbf":null`, `"iat":true`, `"exp":"2000100"`, `"exp":0`, `"exp":1e999`, `"exp":-1`, `"sub":1`, `"jti":[]`, `"iss":1`,
+		`"nbf":"9999999"`, `"nbf":null`, `"iat":true`, `"exp":"2000100"`, `"exp":0`,
+		`"exp":1e999`, `"exp":-1`, `"sub":1`, `"jti":[]`, `"iss":1`,
 		`"aud":{}`, `"aud":[]`, `"aud":null`, `"env":["prod","eu"]`, `"env":{}`, `"groups":{}`, `"groups":[["a"]]`, `"groups":[null]`,
 		`"a":"x"`, `"a":[[]]`, `"env":"prod","\u0065nv":"dev"`, `"x":[{"y":1,"y":2}]`, `"x":1}{"y":1`,
 	} {
@@ -109,7 +111,8 @@ func TestLeewayUnitsAndLimit(t *testing.T) {
 			_, errWithin := m.Verify(t.Context(), bearer, now.Add(direction*(total-time.Second/2)))
 			_, errBeyond := m.Verify(t.Context(), bearer, now.Add(direction*(total+time.Second/2)))
 			if errWithin != nil || errBeyond == nil {
-				t.Errorf("%s %s: just within %v: got %v, want nil; just beyond: got %v, want an error", name, c.value, total, errWithin, errBeyond)
+				t.Errorf("%s %s: just within %v: got %v, want nil; just beyond: got %v, want an error",
+					name, c.value, total, errWithin, errBeyond)
 			}
 		}
 	}
@@ -119,14 +122,16 @@ func TestUnusableConfigIsRejected(t *testing.T) {
 	ed := edKey.Public()
 	weak, _ := rsa.GenerateKey(rand.Reader, 1024)
 	for _, config := range []string{
-		configOf(ed, `, "ClockSkewLeeway": "NaN"`), configOf(ed, `, "ClockSkewLeeway": true`), configOf(ed, `, "JWTSupportedAlgs": ["RS256"]`),
+		configOf(ed, `, "ClockSkewLeeway": "NaN"`), configOf(ed, `, "ClockSkewLeeway": true`),
+		configOf(ed, `, "JWTSupportedAlgs": ["RS256"]`),
 		configOf(ed, `, "ClaimMappings": {"a": "x", "b": "x"}`), configOf(weak.Public(), ""), `{"JWKSURL": "issuer/keys"}`,
 	} {
 		if Check("jwt", []byte(config)) == nil {
 			t.Error(config)
 		}
 	}
-	wantInvalid(t, newMethod(t, "jwt", "%s", configOf(weak.Public(), "")), sign(weak, "RS256", `{"exp":2000100}`), "a stored key of 1024 bits")
+	wantInvalid(t, newMethod(t, "jwt", "%s", configOf(weak.Public(), "")),
+		sign(weak, "RS256", `{"exp":2000100}`), "a stored key of 1024 bits")
 }
 
 // Reference: RFC 7518, section 3.4.

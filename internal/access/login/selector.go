@@ -35,7 +35,8 @@ func values(c Claims) map[string]string  { return c.Values }
 func lists(c Claims) map[string][]string { return c.Lists }
 
 // addGroup adds the claims named "group.KEY" to a schema, as a map with the keys of example.
-func addGroup[V any](schema filter.Schema[Claims], group string, example map[string]V, get func(Claims) map[string]V, value filter.Field[V]) {
+func addGroup[V any](schema filter.Schema[Claims], group string, example map[string]V,
+	get func(Claims) map[string]V, value filter.Field[V]) {
 	var keys []string
 	for name := range example {
 		keys = append(keys, strings.TrimPrefix(name, group+"."))

@@ -40,17 +40,23 @@ const defaultTokenTTL = 30 * time.Second
 func (b *builder) aclKeys() table {
 	a, legacy := &b.ACL, &b.acl.legacy
 	tokens := table{
-		"master": renamed("initial_management", legacy.tokenSetting(access.InitialManagement)), "agent_master": renamed("agent_recovery", legacy.tokenSetting(access.Recovery)),
+		"master":                   renamed("initial_management", legacy.tokenSetting(access.InitialManagement)),
+		"agent_master":             renamed("agent_recovery", legacy.tokenSetting(access.Recovery)),
 		"managed_service_provider": unsupported(noTenant),
 	}
-	for _, p := range []access.Purpose{access.Default, access.Agent, access.DNS, access.ServiceRegistration, access.Recovery, access.Replication, access.InitialManagement} {
+	for _, p := range []access.Purpose{
+		access.Default, access.Agent, access.DNS, access.ServiceRegistration,
+		access.Recovery, access.Replication, access.InitialManagement,
+	} {
 		tokens[string(p)] = a.tokenSetting(p)
 	}
 	return table{
 		"secure": boolean(&a.Secure), "primary_datacenter": text(&a.Primary),
 		"acl": object(table{
-			"enabled": optionalBool(&b.acl.enabled), "default_policy": a.defaultPolicySetting(), "down_policy": a.downPolicySetting(),
-			"token_ttl": duration(&a.TokenTTL), "policy_ttl": duration(&b.acl.policyTTL), "role_ttl": duration(&b.acl.roleTTL),
+			"enabled": optionalBool(&b.acl.enabled), "default_policy": a.defaultPolicySetting(),
+			"down_policy": a.downPolicySetting(),
+			"token_ttl":   duration(&a.TokenTTL), "policy_ttl": duration(&b.acl.policyTTL),
+			"role_ttl":                 duration(&b.acl.roleTTL),
 			"enable_key_list_policy":   boolean(&a.KeyListPolicy),
 			"enable_token_replication": boolean(&a.ReplicateTokens),
 			"enable_token_persistence": boolean(&a.PersistTokens),
@@ -66,9 +72,10 @@ func (b *builder) aclKeys() table {
 		"acl_token":                  renamed("acl.tokens.default", legacy.tokenSetting(access.Default)),
 		"acl_agent_token":            renamed("acl.tokens.agent", legacy.tokenSetting(access.Agent)),
 		"acl_agent_master_token":     renamed("acl.tokens.agent_recovery", legacy.tokenSetting(access.Recovery)),
-		"acl_master_token":           renamed("acl.tokens.initial_management", legacy.tokenSetting(access.InitialManagement)),
-		"acl_replication_token":      renamed("acl.tokens.replication", legacy.tokenSetting(access.Replication)),
-		"acl_enforce_version_8":      unsupported(notConfigurable), "acl_disabled_ttl": unsupported(notConfigurable),
+		"acl_master_token": renamed("acl.tokens.initial_management",
+			legacy.tokenSetting(access.InitialManagement)),
+		"acl_replication_token": renamed("acl.tokens.replication", legacy.tokenSetting(access.Replication)),
+		"acl_enforce_version_8": unsupported(notConfigurable), "acl_disabled_ttl": unsupported(notConfigurable),
 	}
 }
 
@@ -85,7 +92,8 @@ func renamed(newName string, s Setting) Setting {
 func (a *ACL) defaultPolicySetting() Setting { return oneOf(&a.DefaultPolicy, "allow", "deny") }
 
 func (a *ACL) downPolicySetting() Setting {
-	return oneOf(&a.DownPolicy, string(acl.DownExtend), string(acl.DownAsync), string(acl.DownDeny), string(acl.DownAllow))
+	return oneOf(&a.DownPolicy, string(acl.DownExtend), string(acl.DownAsync),
+		string(acl.DownDeny), string(acl.DownAllow))
 }
 
 // oneOf returns a setting for a string that must be empty or one of choices, ignoring
@@ -116,7 +124,8 @@ func (a *ACL) setToken(p access.Purpose, secret string) {
 // Enabled, which the legacy key acl_datacenter implies.
 func (a *ACL) mergeLegacy(legacy ACL) {
 	a.Primary, a.TokenTTL = cmp.Or(a.Primary, legacy.Primary), cmp.Or(a.TokenTTL, legacy.TokenTTL)
-	a.DefaultPolicy, a.DownPolicy = cmp.Or(a.DefaultPolicy, legacy.DefaultPolicy), cmp.Or(a.DownPolicy, legacy.DownPolicy)
+	a.DefaultPolicy = cmp.Or(a.DefaultPolicy, legacy.DefaultPolicy)
+	a.DownPolicy = cmp.Or(a.DownPolicy, legacy.DownPolicy)
 	a.Enabled, a.KeyListPolicy = legacy.Primary != "", a.KeyListPolicy || legacy.KeyListPolicy
 	a.ReplicateTokens = a.ReplicateTokens || legacy.ReplicateTokens || legacy.Tokens[access.Replication] != ""
 	for p, secret := range legacy.Tokens {
@@ -149,7 +158,8 @@ func (b *builder) finishACL(Environment) (warnings []string, _ error) {
 	a.TokenTTL = cmp.Or(a.TokenTTL, defaultTokenTTL)
 	// A token is cached together with its roles and policies, so the shortest of the
 	// three TTLs applies.
-	a.TokenTTL = max(time.Second, min(a.TokenTTL, cmp.Or(b.acl.policyTTL, a.TokenTTL), cmp.Or(b.acl.roleTTL, a.TokenTTL)))
+	a.TokenTTL = max(time.Second, min(a.TokenTTL, cmp.Or(b.acl.policyTTL, a.TokenTTL),
+		cmp.Or(b.acl.roleTTL, a.TokenTTL)))
 	for p, secret := range a.Tokens {
 		if err := access.CheckSecret(secret); err != nil {
 			return nil, fmt.Errorf("acl.tokens.%s: %w", p, err)
@@ -161,7 +171,8 @@ func (b *builder) finishACL(Environment) (warnings []string, _ error) {
 	case !a.Enabled && a.DefaultPolicy == "deny" && enabled == nil && !b.allowUnprotected:
 		return nil, errors.New("acl.default_policy is deny, but ACLs are disabled, so all requests would be allowed: set acl.enabled to true, or to false if this is intended")
 	case a.Enabled && a.Primary != b.Node.Datacenter && b.Server.Enabled && b.Ports.SerfWAN <= 0:
-		return nil, fmt.Errorf("ports.serf_wan is -1, so this server cannot fetch tokens from primary_datacenter %s", a.Primary)
+		return nil, fmt.Errorf("ports.serf_wan is -1, so this server cannot fetch tokens from primary_datacenter %s",
+			a.Primary)
 	case a.Enabled && a.Tokens[access.InitialManagement] != "" && (!b.Server.Enabled || a.Primary != b.Node.Datacenter):
 		warnings = append(warnings, "acl.tokens.initial_management is used only by servers in the primary datacenter: remove this secret from this machine")
 	}

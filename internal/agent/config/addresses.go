@@ -91,13 +91,15 @@ func (b *builder) finishAddresses(env Environment) (warnings []string, err error
 	}
 	for _, path := range b.Sockets.HTTP {
 		if path == "" || len(path) > maxSocketPath {
-			return nil, fmt.Errorf("addresses.http: \"unix://%s\" is invalid: use a path of at most %d bytes", path, maxSocketPath)
+			return nil, fmt.Errorf("addresses.http: \"unix://%s\" is invalid: use a path of at most %d bytes",
+				path, maxSocketPath)
 		}
 	}
 	a.DNS, err = parseAddrs("addresses.dns", b.dnsAddr, b.clientAddr)
 	for _, h := range a.HTTP {
 		if err == nil && !h.IsLoopback() && !b.aclEnabled() {
-			warnings = append(warnings, fmt.Sprintf("HTTP listens on %v with ACLs disabled: anyone who can reach the port has full read and write access", h))
+			warnings = append(warnings,
+				fmt.Sprintf("HTTP listens on %v with ACLs disabled: anyone who can reach the port has full read and write access", h))
 		}
 	}
 	return warnings, err
@@ -178,7 +180,8 @@ func parseAddrs(key, value, clientAddr string) ([]netip.Addr, error) {
 	var out []netip.Addr
 	for _, s := range strings.Fields(value) {
 		if strings.HasPrefix(s, "unix:") {
-			return nil, fmt.Errorf("%s: Unix socket %q is not allowed: use an IP address; only addresses.http accepts \"unix:///path\"", key, s)
+			return nil, fmt.Errorf("%s: Unix socket %q is not allowed: use an IP address; only addresses.http accepts \"unix:///path\"",
+				key, s)
 		}
 		a, err := parseAddr(s)
 		if err != nil {
@@ -204,7 +207,8 @@ var sharedAddressSpace = netip.MustParsePrefix("100.64.0.0/10")
 func detectAdvertiseAddr(env Environment, v4 bool) (netip.Addr, []string, error) {
 	all, err := env.interfaces()
 	if err != nil {
-		return netip.Addr{}, nil, fmt.Errorf("bind_addr is unspecified, and listing the network interfaces failed: %w; set advertise_addr", err)
+		return netip.Addr{}, nil,
+			fmt.Errorf("bind_addr is unspecified, and listing the network interfaces failed: %w; set advertise_addr", err)
 	}
 	var candidates, shared, loopback []netip.Addr
 	for _, i := range all {
@@ -227,11 +231,15 @@ func detectAdvertiseAddr(env Environment, v4 bool) (netip.Addr, []string, error)
 	case len(candidates) == 1:
 		return candidates[0], nil, nil
 	case len(candidates) > 1:
-		return netip.Addr{}, nil, fmt.Errorf("this host has multiple addresses that could be advertised: %v; choose one with -bind or -advertise", candidates)
+		return netip.Addr{}, nil,
+			fmt.Errorf("this host has multiple addresses that could be advertised: %v; choose one with -bind or -advertise", candidates)
 	case len(loopback) > 0 && len(all) == len(loopback):
-		return loopback[0], []string{fmt.Sprintf("this host has only the loopback address %v, so other hosts cannot reach this agent; set -advertise to use a different address", loopback[0])}, nil
+		return loopback[0], []string{
+			fmt.Sprintf("this host has only the loopback address %v, so other hosts cannot reach this agent; set -advertise to use a different address", loopback[0]),
+		}, nil
 	}
-	return netip.Addr{}, nil, errors.New("this host has no private address to advertise: set one with -bind or -advertise")
+	return netip.Addr{}, nil,
+		errors.New("this host has no private address to advertise: set one with -bind or -advertise")
 }
 
 func parseAddr(s string) (netip.Addr, error) {

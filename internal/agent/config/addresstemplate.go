@@ -43,11 +43,13 @@ func expandAddress(s string, env Environment) (string, error) {
 	}
 	t, err := template.New("address").Funcs(templateFuncs(all)).Parse(s)
 	if err != nil {
-		return "", fmt.Errorf("%q is not a valid address template: %s", s, strings.TrimPrefix(err.Error(), "template: address:1: "))
+		return "", fmt.Errorf("%q is not a valid address template: %s",
+			s, strings.TrimPrefix(err.Error(), "template: address:1: "))
 	}
 	var out strings.Builder
 	if err := t.Execute(&out, nil); err != nil {
-		for inner := err; inner != nil; inner = errors.Unwrap(inner) { // the outer errors only add the template position
+		for inner := err; inner != nil; inner = errors.Unwrap(inner) {
+			// the outer errors only add the template position
 			err = inner
 		}
 		return "", fmt.Errorf("address template %q: %w", s, err)
@@ -66,7 +68,9 @@ func expandAddress(s string, env Environment) (string, error) {
 var errNoMatch = errors.New("no address on this host matches")
 
 // placeholderInterface substitutes for the unknown interfaces of another machine.
-var placeholderInterface = Interface{Name: "eth0", Address: netip.MustParsePrefix("10.0.0.1/24"), Flags: net.FlagUp, Default: true}
+var placeholderInterface = Interface{
+	Name: "eth0", Address: netip.MustParsePrefix("10.0.0.1/24"), Flags: net.FlagUp, Default: true,
+}
 
 func (env Environment) interfaces() (interfaces, error) {
 	if env.OtherMachine {
@@ -175,7 +179,8 @@ func offset(n int, list interfaces) interfaces {
 func addressMath(target, value string, list interfaces) (interfaces, error) {
 	n, ok := new(big.Int).SetString(value, 10)
 	if target = strings.ToLower(target); !ok || target != "address" && target != "network" {
-		return nil, fmt.Errorf("math %q %q is not supported; use address or network, and a number such as \"+1\"", target, value)
+		return nil, fmt.Errorf("math %q %q is not supported; use address or network, and a number such as \"+1\"",
+			target, value)
 	}
 	list = slices.Clone(list)
 	for k, i := range list {
@@ -312,7 +317,8 @@ func (l interfaces) sort(keys string) error {
 		"address": func(a, b Interface) int { return a.Address.Addr().Compare(b.Address.Addr()) },
 		"name":    func(a, b Interface) int { return cmp.Compare(a.Name, b.Name) },
 		"type":    func(a, b Interface) int { return cmp.Compare(a.attr("type"), b.attr("type")) },
-		"size":    func(a, b Interface) int { return cmp.Compare(a.Address.Bits(), b.Address.Bits()) }, // the largest network first
+		// the largest network first
+		"size":    func(a, b Interface) int { return cmp.Compare(a.Address.Bits(), b.Address.Bits()) },
 		"default": func(a, b Interface) int { return trueFirst(a.Default, b.Default) },
 		"private": func(a, b Interface) int {
 			return trueFirst(inAny(a.Address.Addr(), rfcNetworks["6890"]), inAny(b.Address.Addr(), rfcNetworks["6890"]))

@@ -44,8 +44,9 @@ type Config struct {
 
 // Node identifies the agent.
 type Node struct {
-	Name          string            `key:"node_name"`  // unique in the datacenter; defaults to the hostname
-	ID            string            `key:"node_id"`    // a UUID, or "" to generate one and store it in the data directory
+	Name string `key:"node_name"` // unique in the datacenter; defaults to the hostname
+	// a UUID, or "" to generate one and store it in the data directory
+	ID            string            `key:"node_id"`
 	Datacenter    string            `key:"datacenter"` // lower case
 	Meta          map[string]string `key:"node_meta"`
 	NoCoordinates bool              `key:"disable_coordinates"` // disable network coordinates
@@ -122,7 +123,8 @@ type Join struct {
 // Encrypt configures gossip encryption. VerifyIncoming and VerifyOutgoing allow
 // encryption to be enabled in stages in a running cluster.
 type Encrypt struct {
-	Key            keyring.Key `key:"encrypt"`                 // if zero, gossip is encrypted only if the data directory has a keyring
+	// if zero, gossip is encrypted only if the data directory has a keyring
+	Key            keyring.Key `key:"encrypt"`
 	VerifyIncoming bool        `key:"encrypt_verify_incoming"` // accept only encrypted gossip
 	VerifyOutgoing bool        `key:"encrypt_verify_outgoing"` // send only encrypted gossip
 	NoKeyringFile  bool        `key:"disable_keyring_file"`    // do not store the keyring in the data directory
@@ -150,7 +152,10 @@ func gossipOf(c swim.Config) Gossip {
 
 // Apply copies the timing parameters to c.
 func (g Gossip) Apply(c *swim.Config) {
-	c.GossipInterval, c.GossipFanout, c.ProbeInterval, c.ProbeTimeout = g.Interval, g.Nodes, g.ProbeInterval, g.ProbeTimeout
+	c.GossipInterval = g.Interval
+	c.GossipFanout = g.Nodes
+	c.ProbeInterval = g.ProbeInterval
+	c.ProbeTimeout = g.ProbeTimeout
 	c.SuspicionMult, c.RetransmitMult = g.SuspicionMult, g.RetransmitMult
 }
 
@@ -169,7 +174,8 @@ type Raft struct {
 
 	SnapshotThreshold int           `key:"raft_snapshot_threshold"` // minimum number of entries between snapshots
 	SnapshotInterval  time.Duration `key:"raft_snapshot_interval"`  // approximate minimum time between snapshots
-	TrailingLogs      int           `key:"raft_trailing_logs"`      // entries retained before a snapshot, for lagging servers
+	// entries retained before a snapshot, for lagging servers
+	TrailingLogs int `key:"raft_trailing_logs"`
 }
 
 // DNS configures the DNS server.
@@ -181,11 +187,14 @@ type DNS struct {
 	OnlyPassing bool                     `key:"dns_config.only_passing"` // omit instances in the warning state
 	AllowStale  bool                     `key:"dns_config.allow_stale"`
 	MaxStale    time.Duration            `key:"dns_config.max_stale"`
-	UseCache    bool                     `key:"dns_config.use_cache"`        // serve lookups from the cache; implies AllowStale
-	CacheMaxAge time.Duration            `key:"dns_config.cache_max_age"`    // older results are fetched again; 0 means no limit
-	UDPLimit    int                      `key:"dns_config.udp_answer_limit"` // records over UDP without EDNS; 0 means as many as fit
-	Truncate    bool                     `key:"dns_config.enable_truncate"`  // set the TC bit when records are omitted
-	OfferTCP    bool                     `key:"dns_config.enable_truncate for clients that can use TCP"`
+	// serve lookups from the cache; implies AllowStale
+	UseCache bool `key:"dns_config.use_cache"`
+	// older results are fetched again; 0 means no limit
+	CacheMaxAge time.Duration `key:"dns_config.cache_max_age"`
+	// records over UDP without EDNS; 0 means as many as fit
+	UDPLimit int  `key:"dns_config.udp_answer_limit"`
+	Truncate bool `key:"dns_config.enable_truncate"` // set the TC bit when records are omitted
+	OfferTCP bool `key:"dns_config.enable_truncate for clients that can use TCP"`
 
 	MaxAddresses int  `key:"dns_config.a_record_limit"`                  // per response; 0 means no limit
 	NodeMetaTXT  bool `key:"dns_config.enable_additional_node_meta_txt"` // add TXT records to responses of other types
@@ -212,12 +221,13 @@ type Recursors struct {
 // HTTP configures the HTTP server.
 type HTTP struct {
 	UI               UI                `key:"ui_config."`
-	Headers          map[string]string `key:"http_config.response_headers"`      // sent with every response
-	BlockedEndpoints []string          `key:"http_config.block_endpoints"`       // path prefixes that return 403
-	AllowWriteFrom   []netip.Prefix    `key:"http_config.allow_write_http_from"` // clients that may write; nil means all
-	UseCache         bool              `key:"http_config.use_cache"`             // if false, ?cached is ignored
-	MaxHeaderBytes   int               `key:"http_config.max_header_bytes"`      // for the request line and all headers
-	Debug            bool              `key:"enable_debug"`                      // serve profiles at /debug/pprof/
+	Headers          map[string]string `key:"http_config.response_headers"` // sent with every response
+	BlockedEndpoints []string          `key:"http_config.block_endpoints"`  // path prefixes that return 403
+	// clients that may write; nil means all
+	AllowWriteFrom []netip.Prefix `key:"http_config.allow_write_http_from"`
+	UseCache       bool           `key:"http_config.use_cache"`        // if false, ?cached is ignored
+	MaxHeaderBytes int            `key:"http_config.max_header_bytes"` // for the request line and all headers
+	Debug          bool           `key:"enable_debug"`                 // serve profiles at /debug/pprof/
 
 	// DiscoveryMaxStale lets any server serve catalog and health reads if its state is
 	// at most this old. If it is 0, only the leader serves them.
@@ -233,7 +243,8 @@ type UI struct {
 
 // Limits holds the limits on the requests that an agent accepts.
 type Limits struct {
-	HTTPConns       int  `key:"limits.http_max_conns_per_client"` // connections from one client address; 0 means no limit
+	// connections from one client address; 0 means no limit
+	HTTPConns       int  `key:"limits.http_max_conns_per_client"`
 	BlockingQueries int  `key:"limits.http_max_blocking_queries"` // concurrent blocking queries
 	KVValueBytes    int  `key:"limits.kv_max_value_size"`
 	TxnBodyBytes    int  `key:"limits.txn_max_req_len"`
@@ -251,11 +262,13 @@ type Rate struct {
 
 // Checks configures the agent's health checks.
 type Checks struct {
-	Scripts       bool          `key:"enable_script_checks"`       // run script checks from files and from the API
-	LocalScripts  bool          `key:"enable_local_script_checks"` // run script checks from files
-	OutputDelay   time.Duration `key:"check_update_interval"`      // delay for a report in which only the output has changed
-	OutputMax     int           `key:"check_output_max_size"`      // bytes per check; caps the limit in a check's definition
-	DiscardOutput bool          `key:"discard_check_output"`
+	Scripts      bool `key:"enable_script_checks"`       // run script checks from files and from the API
+	LocalScripts bool `key:"enable_local_script_checks"` // run script checks from files
+	// delay for a report in which only the output has changed
+	OutputDelay time.Duration `key:"check_update_interval"`
+	// bytes per check; caps the limit in a check's definition
+	OutputMax     int  `key:"check_output_max_size"`
+	DiscardOutput bool `key:"discard_check_output"`
 }
 
 // Log configures the log level and destinations.

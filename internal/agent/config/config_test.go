@@ -105,7 +105,8 @@ func TestScripts(t *testing.T) {
 				if err != nil {
 					return "error: " + err.Error()
 				}
-				return fmt.Sprint(errors.Join(localcatalog.New(0, localcatalog.Config{}).ReplaceFileDefinitions(0, next.Definitions.Services, next.Definitions.Checks)...))
+				return fmt.Sprint(errors.Join(localcatalog.New(0, localcatalog.Config{}).ReplaceFileDefinitions(0,
+					next.Definitions.Services, next.Definitions.Checks)...))
 			case "usage":
 				var b strings.Builder
 				Usage(&b)
@@ -155,7 +156,8 @@ func flatten(path string, v reflect.Value) []string {
 		}
 		return out
 	case reflect.Slice:
-		if v.Len() > 0 && v.Index(0).Kind() == reflect.Struct && v.Index(0).Type() != reflect.TypeFor[netip.AddrPort]() && v.Index(0).Type() != reflect.TypeFor[netip.Addr]() {
+		if v.Len() > 0 && v.Index(0).Kind() == reflect.Struct && v.Index(0).Type() != reflect.TypeFor[netip.AddrPort]() &&
+			v.Index(0).Type() != reflect.TypeFor[netip.Addr]() {
 			for i := range v.Len() {
 				out = append(out, flatten(fmt.Sprintf("%s[%d]", path, i), v.Index(i))...)
 			}
@@ -207,7 +209,8 @@ func TestFlagsAreDistinct(t *testing.T) {
 					t.Errorf("flag -%s is defined twice", name)
 				}
 				seen[name] = true
-				if o.set == nil && !slices.Contains([]string{"dev", "config-file", "config-dir", "config-format", "hcl"}, name) { // arguments.define handles these flags
+				if o.set == nil && !slices.Contains([]string{"dev", "config-file", "config-dir", "config-format", "hcl"}, name) {
+					// arguments.define handles these flags
 					t.Errorf("flag -%s has no setter", name)
 				}
 			}
@@ -240,7 +243,9 @@ func TestTaggedAddresses(t *testing.T) {
 	}{
 		{Addresses{Advertise: ip("10.0.0.7"), AdvertiseWAN: ip("2001:db8::9")},
 			map[string]string{"lan": "10.0.0.7", "lan_ipv4": "10.0.0.7", "wan": "2001:db8::9", "wan_ipv6": "2001:db8::9"}},
-		{Addresses{Advertise: ip("10.0.0.7"), AdvertiseWAN: ip("192.0.2.7"), LAN6: ip("fd00::7"), WAN4: ip("192.0.2.8"), WAN6: ip("2001:db8::9")},
+		{Addresses{
+			Advertise: ip("10.0.0.7"), AdvertiseWAN: ip("192.0.2.7"), LAN6: ip("fd00::7"), WAN4: ip("192.0.2.8"), WAN6: ip("2001:db8::9"),
+		},
 			map[string]string{"lan": "10.0.0.7", "lan_ipv4": "10.0.0.7", "lan_ipv6": "fd00::7",
 				"wan": "192.0.2.7", "wan_ipv4": "192.0.2.8", "wan_ipv6": "2001:db8::9"}},
 	} {

@@ -49,7 +49,8 @@ func (b *builder) finishDataDir(Environment) (warnings []string, err error) {
 	}
 	for _, name := range b.stateNameClashes {
 		if !s.InMemory && filepath.Dir(name) == filepath.Clean(s.Dir) {
-			return nil, fmt.Errorf("%s is in data_dir, where the agent would overwrite it with its own state: rename the file", name)
+			return nil, fmt.Errorf("%s is in data_dir, where the agent would overwrite it with its own state: rename the file",
+				name)
 		}
 	}
 	return nil, nil

@@ -327,7 +327,9 @@ func parsed(field any, set func(string) error) Setting {
 
 // unsupported returns a setting that warns that a Consul key has no effect in Praetor.
 func unsupported(reason string) Setting {
-	return Setting{IgnoredBecause: reason, set: func(d *decoder, v *hcl.Value) { d.warn(v.Offset, "has no effect: %s", reason) }}
+	return Setting{
+		IgnoredBecause: reason, set: func(d *decoder, v *hcl.Value) { d.warn(v.Offset, "has no effect: %s", reason) },
+	}
 }
 
 // ignored is the setting for keys that request behavior that is always enabled.

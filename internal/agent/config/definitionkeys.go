@@ -88,7 +88,8 @@ func checkKeys(check *parsedCheck) table {
 		withKeys(secret(Setting{Form: "list of strings"}), "args script_args").
 		withKeys(Setting{Form: "boolean"}, "tls_skip_verify grpc_use_tls h2ping_use_tls tcp_use_tls disable_redirects").
 		withKeys(Setting{Form: "duration"}, "ttl interval timeout deregister_critical_service_after").
-		withKeys(Setting{Form: "integer"}, "success_before_passing failures_before_warning failures_before_critical output_max_size").
+		withKeys(Setting{Form: "integer"},
+			"success_before_passing failures_before_warning failures_before_critical output_max_size").
 		withKeys(unsupported(noTenant), "namespace partition")
 }
 
@@ -136,7 +137,8 @@ func readCheck(d *decoder, v *hcl.Value) (r parsedCheck, ok bool) {
 func (d *decoder) definition(v *hcl.Value, def json.Unmarshaler, t table) bool {
 	for _, m := range mergeBlocks(v).Members {
 		key, listed := t.find(m.Key)
-		if !listed && setField(def, m.Key, &hcl.Value{}) == nil { // test whether def knows the key; a null value changes nothing
+		if !listed && setField(def, m.Key, &hcl.Value{}) == nil {
+			// test whether def knows the key; a null value changes nothing
 			// The key is not in t, so assume that its value may be a secret.
 			key, t[m.Key] = m.Key, Setting{secret: true}
 		}
@@ -149,7 +151,8 @@ func (d *decoder) definition(v *hcl.Value, def json.Unmarshaler, t table) bool {
 				}
 				// A bare number is in nanoseconds. If it is below a millisecond, the
 				// unit was probably forgotten.
-				if n, _ := strconv.ParseFloat(v.Text, 64); s.Form == "duration" && v.Kind == hcl.Number && n != 0 && n < 1e6 && !d.forAPI {
+				if n, _ := strconv.ParseFloat(v.Text, 64); s.Form == "duration" && v.Kind == hcl.Number &&
+					n != 0 && n < 1e6 && !d.forAPI {
 					d.fail(v.Offset, "expected a duration with a unit, such as \"%ss\", found %v", v.Text, v)
 				} else if err := setField(def, key, v); err != nil {
 					d.fail(v.Offset, "%s", strings.TrimPrefix(err.Error(), key+": "))

@@ -23,7 +23,9 @@ import (
 func (b *builder) finish(env Environment) ([]string, error) {
 	var warnings []string
 	steps := []func(Environment) ([]string, error){
-		b.finishTemplates, b.finishDurations, b.finishDataDir, b.finishRole, b.finishNode, b.finishAddresses, b.finishJoin, b.finishEncrypt, b.finishGossip, b.finishDNS, b.finishTLS, b.finishHTTPS, b.finishPorts, b.finishACL,
+		b.finishTemplates, b.finishDurations, b.finishDataDir, b.finishRole, b.finishNode, b.finishAddresses,
+		b.finishJoin, b.finishEncrypt, b.finishGossip, b.finishDNS,
+		b.finishTLS, b.finishHTTPS, b.finishPorts, b.finishACL,
 	}
 	for _, step := range steps {
 		w, err := step(env)
@@ -39,7 +41,8 @@ func (b *builder) finish(env Environment) ([]string, error) {
 		b.Log.Syslog = b.syslogFacility
 	}
 	m := time.Duration(b.raftMultiplier)
-	b.Raft.ElectionMin, b.Raft.ElectionMax = m*b.Raft.ElectionMin, m*b.Raft.ElectionMax // the heartbeat is not scaled: leases depend on it
+	// the heartbeat is not scaled: leases depend on it
+	b.Raft.ElectionMin, b.Raft.ElectionMax = m*b.Raft.ElectionMin, m*b.Raft.ElectionMax
 	b.Leave = Leave{OnTerminate: !b.Server.Enabled, OnInterrupt: !b.Server.Enabled}
 	if b.leaveOnTerminate != nil {
 		b.Leave.OnTerminate = *b.leaveOnTerminate
@@ -100,7 +103,9 @@ func (b *builder) finishRole(Environment) (warnings []string, err error) {
 	case s.BootstrapExpect == 2:
 		warnings = append(warnings, "bootstrap_expect is 2: with two servers, the failure of either stops the cluster; use 1, 3 or 5")
 	case s.BootstrapExpect > 1 && s.BootstrapExpect%2 == 0:
-		warnings = append(warnings, fmt.Sprintf("bootstrap_expect is %d: an even number of servers tolerates no more failures than %d", s.BootstrapExpect, s.BootstrapExpect-1))
+		warnings = append(warnings,
+			fmt.Sprintf("bootstrap_expect is %d: an even number of servers tolerates no more failures than %d",
+				s.BootstrapExpect, s.BootstrapExpect-1))
 	}
 	return warnings, nil
 }
@@ -124,7 +129,8 @@ func (b *builder) finishNode(env Environment) (warnings []string, err error) {
 	n.ID = strings.ToLower(n.ID)
 	switch {
 	case n.Name == "" || len(n.Name) > swim.MaxName || strings.ContainsFunc(n.Name, unicode.IsControl):
-		return nil, fmt.Errorf("node_name %q is invalid: use 1 to %d bytes without control characters", n.Name, swim.MaxName)
+		return nil, fmt.Errorf("node_name %q is invalid: use 1 to %d bytes without control characters",
+			n.Name, swim.MaxName)
 	case !datacenterPattern.MatchString(n.Datacenter):
 		return nil, fmt.Errorf("datacenter %q is invalid: use up to 63 letters, digits, '-' and '_'", n.Datacenter)
 	case n.ID != "" && !uuidPattern.MatchString(n.ID):
@@ -134,11 +140,13 @@ func (b *builder) finishNode(env Environment) (warnings []string, err error) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(n.Meta)) {
 		if !metaKeyPattern.MatchString(key) || strings.HasPrefix(key, "consul-") || len(n.Meta[key]) > catalog.MaxName {
-			return nil, fmt.Errorf("node_meta %q is invalid: keys may have up to 128 letters, digits, '-' and '_' and must not start with \"consul-\"; values may have up to %d bytes", key, catalog.MaxName)
+			return nil, fmt.Errorf("node_meta %q is invalid: keys may have up to 128 letters, digits, '-' and '_' and must not start with \"consul-\"; values may have up to %d bytes",
+				key, catalog.MaxName)
 		}
 	}
 	if !localcatalog.IsDNSLabel(n.Name) {
-		warnings = append(warnings, fmt.Sprintf("node_name %q is not a valid DNS label (letters, digits and '-'), so some resolvers cannot find the node", n.Name))
+		warnings = append(warnings,
+			fmt.Sprintf("node_name %q is not a valid DNS label (letters, digits and '-'), so some resolvers cannot find the node", n.Name))
 	}
 	return warnings, nil
 }
@@ -150,7 +158,9 @@ func (b *builder) finishJoin(Environment) (warnings []string, err error) {
 		for _, s := range *list {
 			switch {
 			case strings.Contains(s, "provider="):
-				warnings = append(warnings, fmt.Sprintf("%s %q is ignored: cloud auto-join is not supported; use an address or a hostname", key, redactJoin(s)))
+				warnings = append(warnings,
+					fmt.Sprintf("%s %q is ignored: cloud auto-join is not supported; use an address or a hostname",
+						key, redactJoin(s)))
 			case s == "":
 				warnings = append(warnings, "an empty address in "+key+" is ignored")
 			case strings.ContainsAny(s, " \t\n/{"):
@@ -189,7 +199,9 @@ func (b *builder) finishGossip(Environment) (warnings []string, err error) {
 		*Gossip
 	}{{"gossip_lan", &b.GossipLAN}, {"gossip_wan", &b.GossipWAN}} {
 		if g.ProbeInterval <= g.ProbeTimeout { // indirect probes need the rest of the interval
-			warnings = append(warnings, fmt.Sprintf("%s: probe_timeout %v is too long for probe_interval %v; using a probe_interval of %v", g.key, g.ProbeTimeout, g.ProbeInterval, 2*g.ProbeTimeout))
+			warnings = append(warnings,
+				fmt.Sprintf("%s: probe_timeout %v is too long for probe_interval %v; using a probe_interval of %v",
+					g.key, g.ProbeTimeout, g.ProbeInterval, 2*g.ProbeTimeout))
 			g.ProbeInterval = 2 * g.ProbeTimeout
 		}
 	}
@@ -256,7 +268,8 @@ func (b *builder) scriptWarnings() []string {
 	var out []string
 	for _, check := range all {
 		if check.Probe.Kind.RunsCommand() {
-			out = append(out, fmt.Sprintf("check %q will stay critical because script checks are disabled: set -enable-local-script-checks", check.ID))
+			out = append(out,
+				fmt.Sprintf("check %q will stay critical because script checks are disabled: set -enable-local-script-checks", check.ID))
 		}
 	}
 	return out

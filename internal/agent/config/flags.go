@@ -35,76 +35,232 @@ var flagGroups = []flagGroup{
 		{[]string{"dev"}, "", "Run a single in-memory server on loopback. Needs no configuration and stores nothing on disk.", nil},
 	}},
 	{"Configuration files (JSON or HCL; flags override files)", []option{
-		{[]string{"config-file"}, "FILE", "Read this file. Can be repeated; later files override earlier ones, and services and checks accumulate.", nil},
-		{[]string{"config-dir"}, "DIR", "Read every *.json and *.hcl file in this directory, in name order. Can be repeated.", nil},
-		{[]string{"hcl"}, "TEXT", "Settings in HCL, as in a file; they override files and other flags. Can be repeated.", nil},
-		{[]string{"config-format"}, "FORMAT", "Format of files whose extension does not indicate one: json or hcl.", nil},
-		{[]string{"auto-reload-config"}, "", "Reload when the configuration files or the TLS files they refer to change.", boolFlag(func(b *builder) *bool { return &b.AutoReload })},
-		{[]string{"data-dir"}, "DIR", "Directory for the agent's persistent state. Required unless -dev is set.", stringFlag(func(b *builder) *string { return &b.Storage.Dir })},
-		{[]string{"pid-file"}, "FILE", "Write the process ID to this file.", stringFlag(func(b *builder) *string { return &b.Storage.PIDFile })},
+		{
+			[]string{"config-file"},
+			"FILE", "Read this file. Can be repeated; later files override earlier ones, and services and checks accumulate.", nil,
+		},
+		{
+			[]string{"config-dir"},
+			"DIR", "Read every *.json and *.hcl file in this directory, in name order. Can be repeated.", nil,
+		},
+		{
+			[]string{"hcl"},
+			"TEXT", "Settings in HCL, as in a file; they override files and other flags. Can be repeated.", nil,
+		},
+		{[]string{"config-format"}, "FORMAT", "Format of files whose extension does not indicate one: json or hcl.",
+			nil},
+		{
+			[]string{"auto-reload-config"},
+			"", "Reload when the configuration files or the TLS files they refer to change.", boolFlag(func(
+				b *builder,
+			) *bool {
+				return &b.AutoReload
+			}),
+		},
+		{[]string{"data-dir"}, "DIR", "Directory for the agent's persistent state. Required unless -dev is set.",
+			stringFlag(func(b *builder) *string { return &b.Storage.Dir })},
+		{[]string{"pid-file"}, "FILE", "Write the process ID to this file.",
+			stringFlag(func(b *builder) *string { return &b.Storage.PIDFile })},
 	}},
 	{"Node identity", []option{
-		{[]string{"node"}, "NAME", "Node name, unique in the datacenter. Default: the hostname.", stringFlag(func(b *builder) *string { return &b.Node.Name })},
-		{[]string{"node-id"}, "UUID", "Node ID, which stays the same across name and address changes. Default: generated once and stored.", stringFlag(func(b *builder) *string { return &b.Node.ID })},
-		{[]string{"node-meta"}, "KEY:VALUE", "Add a key/value pair to the node's metadata. Can be repeated.", (*builder).addMeta},
-		{[]string{"datacenter", "dc"}, "NAME", "Datacenter name. Default: dc1.", stringFlag(func(b *builder) *string { return &b.Node.Datacenter })},
-		{[]string{"disable-host-node-id"}, "", "Accepted for compatibility with Consul. Node IDs are always random.", (*builder).setDisableHostNodeID},
+		{[]string{"node"}, "NAME", "Node name, unique in the datacenter. Default: the hostname.",
+			stringFlag(func(b *builder) *string { return &b.Node.Name })},
+		{
+			[]string{"node-id"}, "UUID",
+			"Node ID, which stays the same across name and address changes. Default: generated once and stored.", stringFlag(func(
+				b *builder,
+			) *string {
+				return &b.Node.ID
+			}),
+		},
+		{[]string{"node-meta"}, "KEY:VALUE", "Add a key/value pair to the node's metadata. Can be repeated.",
+			(*builder).addMeta},
+		{[]string{"datacenter", "dc"}, "NAME", "Datacenter name. Default: dc1.",
+			stringFlag(func(b *builder) *string { return &b.Node.Datacenter })},
+		{[]string{"disable-host-node-id"}, "", "Accepted for compatibility with Consul. Node IDs are always random.",
+			(*builder).setDisableHostNodeID},
 	}},
 	{"Servers (three or five per datacenter; all other agents are clients)", []option{
-		{[]string{"server"}, "", "Run as a server, which stores the data and votes in elections.", boolFlag(func(b *builder) *bool { return &b.Server.Enabled })},
-		{[]string{"bootstrap-expect"}, "N", "Hold the first election once N servers have discovered each other. Use the same N on all servers.", strictNumberFlag(func(b *builder) *int { return &b.Server.BootstrapExpect }, 0, 99)},
-		{[]string{"bootstrap"}, "", "Bootstrap the cluster from this server alone, like -bootstrap-expect=1. Never set this on more than one server.", boolFlag(func(b *builder) *bool { return &b.bootstrap })},
+		{[]string{"server"}, "", "Run as a server, which stores the data and votes in elections.",
+			boolFlag(func(b *builder) *bool { return &b.Server.Enabled })},
+		{
+			[]string{"bootstrap-expect"}, "N",
+			"Hold the first election once N servers have discovered each other. Use the same N on all servers.", strictNumberFlag(func(
+				b *builder,
+			) *int {
+				return &b.Server.BootstrapExpect
+			}, 0, 99),
+		},
+		{
+			[]string{"bootstrap"}, "", "Bootstrap the cluster from this server alone, like -bootstrap-expect=1. Never set this on more than one server.",
+			boolFlag(func(b *builder) *bool { return &b.bootstrap }),
+		},
 	}},
 	{"Joining a cluster", []option{
-		{[]string{"retry-join", "join"}, "ADDRESS", "Agent to join, as host or host:port. Retries until one responds. Can be repeated.", listFlag(func(b *builder) *[]string { return &b.Join.LAN })},
-		{[]string{"retry-interval"}, "TIME", "Time between join attempts. Default: 30s.", durationFlag(func(b *builder) *time.Duration { return &b.Join.Interval })},
-		{[]string{"retry-max"}, "N", "Number of join attempts before the agent exits. Default: 0 (no limit).", numberFlag(func(b *builder) *int { return &b.Join.MaxAttempts }, 0, 1<<31-1)},
-		{[]string{"retry-interval-wan"}, "TIME", "Time between -retry-join-wan attempts.", durationFlag(func(b *builder) *time.Duration { return &b.Join.IntervalWAN })},
-		{[]string{"rejoin"}, "", "Rejoin previously known members, even after a graceful leave.", boolFlag(func(b *builder) *bool { return &b.Join.Rejoin })},
-		{[]string{"retry-join-wan", "join-wan"}, "ADDRESS", "Server in another datacenter to join (servers only); 'praetor members -wan' lists the joined servers. Can be repeated.", listFlag(func(b *builder) *[]string { return &b.Join.WAN })},
-		{[]string{"secure"}, "", "Require a token for every operation. The servers of a new cluster create the first token and write it to management.token in the data directory. Requires -encrypt unless -bind is a loopback address.", boolFlag(func(b *builder) *bool { return &b.ACL.Secure })},
-		{[]string{"disable-keyring-file"}, "", "Do not store the gossip key in the data directory. The key must then be supplied at every start.", boolFlag(func(b *builder) *bool { return &b.Encrypt.NoKeyringFile })},
-		{[]string{"encrypt"}, "KEY", "Encrypt gossip with this key: 16, 24 or 32 bytes in base64, the same on all agents. 'praetor keygen' generates one. Set it in a file to hide it from process listings. The key is stored in the data directory, and the stored keyring takes precedence on later starts.", stringFlag(func(b *builder) *string { return &b.encrypt })},
+		{
+			[]string{"retry-join", "join"}, "ADDRESS",
+			"Agent to join, as host or host:port. Retries until one responds. Can be repeated.", listFlag(func(
+				b *builder,
+			) *[]string {
+				return &b.Join.LAN
+			}),
+		},
+		{[]string{"retry-interval"}, "TIME", "Time between join attempts. Default: 30s.",
+			durationFlag(func(b *builder) *time.Duration { return &b.Join.Interval })},
+		{[]string{"retry-max"}, "N", "Number of join attempts before the agent exits. Default: 0 (no limit).",
+			numberFlag(func(b *builder) *int { return &b.Join.MaxAttempts }, 0, 1<<31-1)},
+		{[]string{"retry-interval-wan"}, "TIME", "Time between -retry-join-wan attempts.",
+			durationFlag(func(b *builder) *time.Duration { return &b.Join.IntervalWAN })},
+		{[]string{"rejoin"}, "", "Rejoin previously known members, even after a graceful leave.",
+			boolFlag(func(b *builder) *bool { return &b.Join.Rejoin })},
+		{
+			[]string{"retry-join-wan", "join-wan"}, "ADDRESS",
+			"Server in another datacenter to join (servers only); 'praetor members -wan' lists the joined servers. Can be repeated.", listFlag(func(
+				b *builder,
+			) *[]string {
+				return &b.Join.WAN
+			}),
+		},
+		{
+			[]string{"secure"}, "", "Require a token for every operation. The servers of a new cluster create the first token and write it to management.token in the data directory. Requires -encrypt unless -bind is a loopback address.",
+			boolFlag(func(b *builder) *bool { return &b.ACL.Secure }),
+		},
+		{
+			[]string{"disable-keyring-file"},
+			"", "Do not store the gossip key in the data directory. The key must then be supplied at every start.", boolFlag(func(
+				b *builder,
+			) *bool {
+				return &b.Encrypt.NoKeyringFile
+			}),
+		},
+		{
+			[]string{"encrypt"}, "KEY",
+			"Encrypt gossip with this key: 16, 24 or 32 bytes in base64, the same on all agents. 'praetor keygen' generates one. Set it in a file to hide it from process listings. The key is stored in the data directory, and the stored keyring takes precedence on later starts.", stringFlag(func(
+				b *builder,
+			) *string {
+				return &b.encrypt
+			}),
+		},
 	}},
 	{"Addresses and ports (-1 disables a port)", []option{
-		{[]string{"bind"}, "IP", "Address to listen on for other agents. Default: 0.0.0.0 (all addresses).", stringFlag(func(b *builder) *string { return &b.bind })},
-		{[]string{"advertise"}, "IP", "Address to advertise to other agents. Default: -bind, or the host's private address.", stringFlag(func(b *builder) *string { return &b.advertise })},
-		{[]string{"advertise-wan"}, "IP", "Address to advertise to other datacenters. Default: -advertise.", stringFlag(func(b *builder) *string { return &b.advertiseWAN })},
-		{[]string{"client"}, "IP", "Address to listen on for HTTP and DNS, or a quoted, space-separated list. Default: 127.0.0.1. Expose it only with -secure or acl.enabled. In a file, addresses.http also accepts a Unix socket (unix:///PATH), and http_config.allow_write_http_from restricts which clients may write.", stringFlag(func(b *builder) *string { return &b.clientAddr })},
-		{[]string{"allow-unprotected"}, "", "Start even if the files set default_policy to deny without acl.enabled. Anyone who can reach a port then has full read and write access.", boolFlag(func(b *builder) *bool { return &b.allowUnprotected })},
-		{[]string{"allow-write-http-from"}, "NETWORK", "Allow HTTP writes only from this network, such as 10.0.0.0/8. Can be repeated.", (*builder).addWriteNetwork},
-		{[]string{"http-port"}, "PORT", "HTTP API port. Default: 8500.", portFlag(func(b *builder) *int { return &b.Ports.HTTP })},
-		{[]string{"dns-port"}, "PORT", "DNS port. Default: 8600.", portFlag(func(b *builder) *int { return &b.Ports.DNS })},
-		{[]string{"server-port"}, "PORT", "Server RPC port. Default: 8300.", portFlag(func(b *builder) *int { return &b.Ports.Server })},
-		{[]string{"serf-lan-port"}, "PORT", "LAN gossip port. Default: 8301.", portFlag(func(b *builder) *int { return &b.Ports.SerfLAN })},
-		{[]string{"serf-wan-port"}, "PORT", "WAN gossip port. Default: 8302.", portFlag(func(b *builder) *int { return &b.Ports.SerfWAN })},
-		{[]string{"serf-lan-bind"}, "IP", "Address to listen on for LAN gossip. Default: -bind.", stringFlag(func(b *builder) *string { return &b.serfLAN })},
-		{[]string{"serf-wan-bind"}, "IP", "Address to listen on for WAN gossip. Default: -bind.", stringFlag(func(b *builder) *string { return &b.serfWAN })},
-		{[]string{"serf-lan-allowed-cidrs"}, "NETWORK", "Accept LAN members only from this network. Can be repeated.", listFlag(func(b *builder) *[]string { return &b.allowedLAN })},
-		{[]string{"serf-wan-allowed-cidrs"}, "NETWORK", "Accept WAN members only from this network. Can be repeated.", listFlag(func(b *builder) *[]string { return &b.allowedWAN })},
-		{[]string{"https-port"}, "PORT", "HTTPS port, usually 8501. Requires cert_file and key_file. Disabled by default.", portFlag(func(b *builder) *int { return &b.Ports.HTTPS })},
+		{[]string{"bind"}, "IP", "Address to listen on for other agents. Default: 0.0.0.0 (all addresses).",
+			stringFlag(func(b *builder) *string { return &b.bind })},
+		{
+			[]string{"advertise"}, "IP",
+			"Address to advertise to other agents. Default: -bind, or the host's private address.", stringFlag(func(
+				b *builder,
+			) *string {
+				return &b.advertise
+			}),
+		},
+		{[]string{"advertise-wan"}, "IP", "Address to advertise to other datacenters. Default: -advertise.",
+			stringFlag(func(b *builder) *string { return &b.advertiseWAN })},
+		{
+			[]string{"client"}, "IP", "Address to listen on for HTTP and DNS, or a quoted, space-separated list. Default: 127.0.0.1. Expose it only with -secure or acl.enabled. In a file, addresses.http also accepts a Unix socket (unix:///PATH), and http_config.allow_write_http_from restricts which clients may write.",
+			stringFlag(func(b *builder) *string { return &b.clientAddr }),
+		},
+		{
+			[]string{"allow-unprotected"},
+			"", "Start even if the files set default_policy to deny without acl.enabled. Anyone who can reach a port then has full read and write access.", boolFlag(func(
+				b *builder,
+			) *bool {
+				return &b.allowUnprotected
+			}),
+		},
+		{
+			[]string{"allow-write-http-from"},
+			"NETWORK", "Allow HTTP writes only from this network, such as 10.0.0.0/8. Can be repeated.",
+			(*builder).addWriteNetwork,
+		},
+		{[]string{"http-port"}, "PORT", "HTTP API port. Default: 8500.",
+			portFlag(func(b *builder) *int { return &b.Ports.HTTP })},
+		{[]string{"dns-port"}, "PORT", "DNS port. Default: 8600.",
+			portFlag(func(b *builder) *int { return &b.Ports.DNS })},
+		{[]string{"server-port"}, "PORT", "Server RPC port. Default: 8300.",
+			portFlag(func(b *builder) *int { return &b.Ports.Server })},
+		{[]string{"serf-lan-port"}, "PORT", "LAN gossip port. Default: 8301.",
+			portFlag(func(b *builder) *int { return &b.Ports.SerfLAN })},
+		{[]string{"serf-wan-port"}, "PORT", "WAN gossip port. Default: 8302.",
+			portFlag(func(b *builder) *int { return &b.Ports.SerfWAN })},
+		{[]string{"serf-lan-bind"}, "IP", "Address to listen on for LAN gossip. Default: -bind.",
+			stringFlag(func(b *builder) *string { return &b.serfLAN })},
+		{[]string{"serf-wan-bind"}, "IP", "Address to listen on for WAN gossip. Default: -bind.",
+			stringFlag(func(b *builder) *string { return &b.serfWAN })},
+		{[]string{"serf-lan-allowed-cidrs"}, "NETWORK", "Accept LAN members only from this network. Can be repeated.",
+			listFlag(func(b *builder) *[]string { return &b.allowedLAN })},
+		{[]string{"serf-wan-allowed-cidrs"}, "NETWORK", "Accept WAN members only from this network. Can be repeated.",
+			listFlag(func(b *builder) *[]string { return &b.allowedWAN })},
+		{
+			[]string{"https-port"}, "PORT",
+			"HTTPS port, usually 8501. Requires cert_file and key_file. Disabled by default.", portFlag(func(
+				b *builder,
+			) *int {
+				return &b.Ports.HTTPS
+			}),
+		},
 	}},
 	{"DNS", []option{
-		{[]string{"domain"}, "NAME", "DNS zone to serve. Default: consul.", stringFlag(func(b *builder) *string { return &b.DNS.Domain })},
-		{[]string{"alt-domain"}, "NAME", "Additional DNS zone that serves the same records.", stringFlag(func(b *builder) *string { return &b.DNS.AltDomain })},
-		{[]string{"recursor"}, "IP", "Upstream DNS server for all other zones, as IP or IP:PORT. Can be repeated.", listFlag(func(b *builder) *[]string { return &b.recursors })},
+		{[]string{"domain"}, "NAME", "DNS zone to serve. Default: consul.",
+			stringFlag(func(b *builder) *string { return &b.DNS.Domain })},
+		{[]string{"alt-domain"}, "NAME", "Additional DNS zone that serves the same records.",
+			stringFlag(func(b *builder) *string { return &b.DNS.AltDomain })},
+		{[]string{"recursor"}, "IP", "Upstream DNS server for all other zones, as IP or IP:PORT. Can be repeated.",
+			listFlag(func(b *builder) *[]string { return &b.recursors })},
 	}},
 	{"Checks", []option{
-		{[]string{"enable-local-script-checks"}, "", "Run script checks from configuration files.", boolFlag(func(b *builder) *bool { return &b.Checks.LocalScripts })},
-		{[]string{"enable-script-checks"}, "", "Also run script checks registered through the HTTP API. Anyone who can reach the API can then run programs on this host.", boolFlag(func(b *builder) *bool { return &b.Checks.Scripts })},
-		{[]string{"check_output_max_size", "check-output-max-size"}, "BYTES", "Bytes of output to keep for each check. Default and maximum: 4096.", numberFlag(func(b *builder) *int { return &b.Checks.OutputMax }, 1, catalog.MaxOutput)},
+		{[]string{"enable-local-script-checks"}, "", "Run script checks from configuration files.",
+			boolFlag(func(b *builder) *bool { return &b.Checks.LocalScripts })},
+		{
+			[]string{"enable-script-checks"},
+			"", "Also run script checks registered through the HTTP API. Anyone who can reach the API can then run programs on this host.", boolFlag(func(
+				b *builder,
+			) *bool {
+				return &b.Checks.Scripts
+			}),
+		},
+		{
+			[]string{"check_output_max_size", "check-output-max-size"},
+			"BYTES", "Bytes of output to keep for each check. Default and maximum: 4096.", numberFlag(func(
+				b *builder,
+			) *int {
+				return &b.Checks.OutputMax
+			}, 1, catalog.MaxOutput),
+		},
 	}},
 	{"Logging", []option{
 		{[]string{"log-level"}, "LEVEL", "trace, debug, info, warn or error. Default: info.", (*builder).setLogLevel},
 		{[]string{"log-json"}, "", "Write logs as JSON.", boolFlag(func(b *builder) *bool { return &b.Log.JSON })},
-		{[]string{"log-file"}, "FILE", "Append logs to this file instead of standard error. For a directory, the file is named consul.log. SIGHUP reopens the file.", stringFlag(func(b *builder) *string { return &b.Log.File })},
-		{[]string{"log-rotate-bytes"}, "N", "Rotate the log file before it exceeds N bytes. Default: 0 (no limit).", numberFlag(func(b *builder) *int { return &b.Log.MaxBytes }, 0, math.MaxInt)},
-		{[]string{"log-rotate-duration"}, "TIME", "Rotate the log file when it reaches this age. Default: 0 (no limit).", durationFlag(func(b *builder) *time.Duration { return &b.Log.MaxAge })},
-		{[]string{"log-rotate-max-files"}, "N", "Number of rotated log files to keep; -1 keeps none. Default: 0 (keep all).", numberFlag(func(b *builder) *int { return &b.Log.MaxFiles }, -1, 1<<20)},
+		{
+			[]string{"log-file"}, "FILE",
+			"Append logs to this file instead of standard error. For a directory, the file is named consul.log. SIGHUP reopens the file.", stringFlag(func(
+				b *builder,
+			) *string {
+				return &b.Log.File
+			}),
+		},
+		{[]string{"log-rotate-bytes"}, "N", "Rotate the log file before it exceeds N bytes. Default: 0 (no limit).",
+			numberFlag(func(b *builder) *int { return &b.Log.MaxBytes }, 0, math.MaxInt)},
+		{
+			[]string{"log-rotate-duration"},
+			"TIME", "Rotate the log file when it reaches this age. Default: 0 (no limit).", durationFlag(func(
+				b *builder,
+			) *time.Duration {
+				return &b.Log.MaxAge
+			}),
+		},
+		{
+			[]string{"log-rotate-max-files"},
+			"N", "Number of rotated log files to keep; -1 keeps none. Default: 0 (keep all).", numberFlag(func(
+				b *builder,
+			) *int {
+				return &b.Log.MaxFiles
+			}, -1, 1<<20),
+		},
 		{[]string{"syslog"}, "", "Also send logs to syslog.", boolFlag(func(b *builder) *bool { return &b.syslog })},
 	}},
 	{"Web UI", []option{
-		{[]string{"ui"}, "", "Serve the web UI at /ui/. Enabled by -dev.", boolFlag(func(b *builder) *bool { return &b.HTTP.UI.Enabled })},
+		{[]string{"ui"}, "", "Serve the web UI at /ui/. Enabled by -dev.",
+			boolFlag(func(b *builder) *bool { return &b.HTTP.UI.Enabled })},
 		{[]string{"ui-content-path"}, "PATH", "URL path of the web UI. Default: /ui/.", (*builder).setUIPath},
 		{[]string{"ui-dir"}, "DIR", "Serve this directory instead of the built-in web UI.", (*builder).setUIDir},
 	}},
@@ -224,11 +380,13 @@ func parseArgs(args []string) (*arguments, error) {
 		if errors.Is(err, flag.ErrHelp) {
 			return nil, err
 		}
-		return nil, fmt.Errorf("command line: %s%s; -h lists the flags", redact.Strict(err.Error()), similarFlag(err.Error()))
+		return nil, fmt.Errorf("command line: %s%s; -h lists the flags",
+			redact.Strict(err.Error()), similarFlag(err.Error()))
 	}
 	if fs.NArg() > 0 {
 		stray, i := strconv.Quote(fs.Arg(0)), len(args)-fs.NArg()
-		if redact.LooksSecret(fs.Arg(0)) || !isHarmless(fs.Arg(0)) || i > 0 && redact.IsSecretName(strings.TrimSuffix(args[i-1], "=")) {
+		if redact.LooksSecret(fs.Arg(0)) || !isHarmless(fs.Arg(0)) ||
+			i > 0 && redact.IsSecretName(strings.TrimSuffix(args[i-1], "=")) {
 			stray = fmt.Sprintf("argument %d", i+1) // it may be a secret separated from its flag
 		}
 		return nil, fmt.Errorf("command line: %s is not a flag; flags start with - and must come before other arguments", stray)
@@ -260,7 +418,8 @@ func (a *arguments) define(fs *flag.FlagSet, o option, name string) {
 			return err
 		}
 		steps := &a.afterFiles
-		if slices.Contains([]string{"recursor", "retry-join", "retry-join-wan"}, o.names[0]) { // lists whose order matters
+		if slices.Contains([]string{"recursor", "retry-join", "retry-join-wan"}, o.names[0]) {
+			// lists whose order matters
 			steps = &a.beforeFiles
 		}
 		*steps = append(*steps, func(b *builder) {

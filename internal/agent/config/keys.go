@@ -194,15 +194,18 @@ func (b *builder) logKeys() table {
 func (b *builder) addressKeys() table {
 	return table{
 		"http": text(&b.httpAddr), "dns": text(&b.dnsAddr),
-		"https": text(&b.tls.address), "grpc": unsupported(noGRPC), "grpc_tls": unsupported(noGRPC), "rpc": unsupported("the legacy RPC protocol is not supported; use HTTP"),
+		"https": text(&b.tls.address), "grpc": unsupported(noGRPC), "grpc_tls": unsupported(noGRPC),
+		"rpc": unsupported("the legacy RPC protocol is not supported; use HTTP"),
 	}
 }
 
 func (b *builder) portKeys() table {
 	return table{
-		"server": strictNumber(&b.Ports.Server, -1, 65535), "serf_lan": strictNumber(&b.Ports.SerfLAN, -1, 65535), "serf_wan": port(&b.Ports.SerfWAN),
-		"http": port(&b.Ports.HTTP), "https": port(&b.Ports.HTTPS), "dns": port(&b.Ports.DNS),
-		"grpc": unsupported(noGRPC), "grpc_tls": unsupported(noGRPC), "rpc": unsupported("the legacy RPC protocol is not supported; use HTTP"),
+		"server": strictNumber(&b.Ports.Server, -1, 65535), "serf_lan": strictNumber(&b.Ports.SerfLAN, -1, 65535),
+		"serf_wan": port(&b.Ports.SerfWAN),
+		"http":     port(&b.Ports.HTTP), "https": port(&b.Ports.HTTPS), "dns": port(&b.Ports.DNS),
+		"grpc": unsupported(noGRPC), "grpc_tls": unsupported(noGRPC),
+		"rpc":              unsupported("the legacy RPC protocol is not supported; use HTTP"),
 		"sidecar_min_port": unsupported(noMesh), "sidecar_max_port": unsupported(noMesh),
 		"expose_min_port": unsupported(noMesh), "expose_max_port": unsupported(noMesh),
 		"proxy_min_port": unsupported(noMesh), "proxy_max_port": unsupported(noMesh),
@@ -306,7 +309,10 @@ func (b *builder) telemetryKeys() table {
 
 // aliasedUIKeys returns the ui_config keys that also have a legacy top-level name.
 func (b *builder) aliasedUIKeys() table {
-	return table{"enabled": boolean(&b.HTTP.UI.Enabled), "dir": unlessBlank(parsed(&b.HTTP.UI.Dir, b.setUIDir)), "content_path": unlessBlank(parsed(&b.HTTP.UI.Path, b.setUIPath))}
+	return table{
+		"enabled": boolean(&b.HTTP.UI.Enabled), "dir": unlessBlank(parsed(&b.HTTP.UI.Dir, b.setUIDir)),
+		"content_path": unlessBlank(parsed(&b.HTTP.UI.Path, b.setUIPath)),
+	}
 }
 
 // legacyUI returns the setting for the legacy name of a ui_config key. The new name
@@ -452,7 +458,8 @@ var levels = map[string]slog.Level{
 }
 
 // facilityPattern matches the facility names of syslog(3).
-var facilityPattern = regexp.MustCompile(`^(AUTH|AUTHPRIV|CRON|DAEMON|FTP|KERN|LPR|MAIL|NEWS|SYSLOG|USER|UUCP|LOCAL[0-7])$`)
+var facilityPattern = regexp.MustCompile(
+	`^(AUTH|AUTHPRIV|CRON|DAEMON|FTP|KERN|LPR|MAIL|NEWS|SYSLOG|USER|UUCP|LOCAL[0-7])$`)
 
 func (b *builder) setFacility(s string) error {
 	b.syslogFacility = strings.ToUpper(s)

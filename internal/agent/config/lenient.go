@@ -37,7 +37,9 @@ func joinRepeated(v *hcl.Value) {
 		if m.Value.Kind == hcl.List || m.Value.Kind == hcl.Object {
 			if i, ok := first[m.Key]; ok {
 				before := members[i].Value
-				members[i].Value = &hcl.Value{Kind: hcl.List, Offset: before.Offset, Items: append(items(before), items(m.Value)...)}
+				members[i].Value = &hcl.Value{
+					Kind: hcl.List, Offset: before.Offset, Items: append(items(before), items(m.Value)...),
+				}
 				continue
 			}
 			first[m.Key] = len(members)

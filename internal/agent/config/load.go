@@ -25,10 +25,11 @@ import (
 
 // Environment gives Load access to the machine. Tests can provide their own.
 type Environment struct {
-	Hostname     func() (string, error)
-	Interfaces   func() ([]Interface, error)
-	LookupHost   func(name string) ([]string, error) // nil to accept only IP addresses
-	OtherMachine bool                                // the configuration is for another machine, whose interfaces are unknown
+	Hostname   func() (string, error)
+	Interfaces func() ([]Interface, error)
+	LookupHost func(name string) ([]string, error) // nil to accept only IP addresses
+	// the configuration is for another machine, whose interfaces are unknown
+	OtherMachine bool
 	ReadFile     func(name string) ([]byte, error)   // reads at most maxFileSize+1 bytes
 	ReadDir      func(name string) ([]string, error) // sorted names of the files in a directory
 }
@@ -40,7 +41,10 @@ const UnknownDir = "(unknown)"
 
 // OS returns the environment of this machine.
 func OS() Environment {
-	return Environment{Hostname: os.Hostname, Interfaces: osInterfaces, LookupHost: net.LookupHost, ReadFile: readFile, ReadDir: readDir}
+	return Environment{
+		Hostname: os.Hostname, Interfaces: osInterfaces, LookupHost: net.LookupHost,
+		ReadFile: readFile, ReadDir: readDir,
+	}
 }
 
 func readFile(name string) ([]byte, error) { return textfile.ReadAtMost(name, maxFileSize+1) }
@@ -72,7 +76,9 @@ func osInterfaces() ([]Interface, error) {
 		}
 		for _, a := range addrs {
 			if p, err := netip.ParsePrefix(a.String()); err == nil {
-				out = append(out, Interface{i.Name, p, i.Flags, strings.Contains(string(routes), "\n"+i.Name+"\t00000000\t")})
+				out = append(out, Interface{
+					i.Name, p, i.Flags, strings.Contains(string(routes), "\n"+i.Name+"\t00000000\t"),
+				})
 			}
 		}
 	}
@@ -89,7 +95,8 @@ func Load(args []string, env Environment) (*Config, []string, error) {
 	for i, w := range warnings {
 		warnings[i] = redact.Text(w)
 	}
-	if fileErr := new(*Error); !errors.As(err, fileErr) { // an *Error is already redacted, and its caret must stay aligned
+	if fileErr := new(*Error); !errors.As(err, fileErr) {
+		// an *Error is already redacted, and its caret must stay aligned
 		err = redact.Error(err)
 	}
 	return c, warnings, err
@@ -144,16 +151,22 @@ func defaults() *builder {
 			Encrypt:   Encrypt{VerifyIncoming: true, VerifyOutgoing: true},
 			GossipLAN: gossipOf(swim.DefaultLAN()), GossipWAN: gossipOf(swim.DefaultWAN()),
 			Raft: Raft{
-				Heartbeat: 50 * time.Millisecond, ElectionMin: 250 * time.Millisecond, ElectionMax: 500 * time.Millisecond, LeaderWait: 7 * time.Second,
+				Heartbeat: 50 * time.Millisecond, ElectionMin: 250 * time.Millisecond,
+				ElectionMax: 500 * time.Millisecond, LeaderWait: 7 * time.Second,
 				SnapshotThreshold: 16384, SnapshotInterval: 30 * time.Second, TrailingLogs: 10000,
 			},
-			Limits:    Limits{HTTPConns: 200, BlockingQueries: 50000, KVValueBytes: kv.DefaultMaxValue, TxnBodyBytes: kv.DefaultMaxValue, Rate: Rate{Mode: "disabled", Read: -1, Write: -1}, SessionTTLMin: 10 * time.Second},
+			Limits: Limits{
+				HTTPConns: 200, BlockingQueries: 50000, KVValueBytes: kv.DefaultMaxValue,
+				TxnBodyBytes: kv.DefaultMaxValue, Rate: Rate{Mode: "disabled", Read: -1, Write: -1},
+				SessionTTLMin: 10 * time.Second,
+			},
 			HTTP:      HTTP{UseCache: true, MaxHeaderBytes: 64 << 10},
 			Checks:    Checks{OutputDelay: 5 * time.Minute, OutputMax: catalog.MaxOutput},
 			Log:       Log{Level: slog.LevelInfo},
 			Telemetry: Telemetry{Prefix: "consul", FilterDefault: true},
 			DNS: DNS{
-				Domain: "consul", AllowStale: true, MaxStale: 10 * 365 * 24 * time.Hour, UDPLimit: 3, OfferTCP: true, NodeMetaTXT: true,
+				Domain: "consul", AllowStale: true, MaxStale: 10 * 365 * 24 * time.Hour,
+				UDPLimit: 3, OfferTCP: true, NodeMetaTXT: true,
 				SOA: SOA{Refresh: 3600, Retry: 600, Expire: 86400}, Recursors: Recursors{Timeout: 2 * time.Second},
 			},
 		},
@@ -204,7 +217,8 @@ func (b *builder) readDir(dir string, isHCL bool, env Environment) (warnings []s
 			continue
 		}
 		if filepath.Ext(name) != extension(name) {
-			warnings = append(warnings, fmt.Sprintf("%s is ignored, as in Consul: its name must end in %s", name, extension(name)))
+			warnings = append(warnings, fmt.Sprintf("%s is ignored, as in Consul: its name must end in %s",
+				name, extension(name)))
 			continue
 		}
 		w, err := b.readFile(name, isHCL, env)

@@ -22,7 +22,9 @@ var reloadable = []string{
 // CanReload reports whether a running agent can reload a setting.
 func CanReload(key string) bool {
 	_, isTLS := new(builder).tlsKeys()[key] // these all end up in Config.TLS
-	return isTLS || slices.ContainsFunc(reloadable, func(r string) bool { return key == r || strings.HasPrefix(key, r+".") })
+	return isTLS || slices.ContainsFunc(reloadable, func(r string) bool {
+		return key == r || strings.HasPrefix(key, r+".")
+	})
 }
 
 // Reload returns a copy of running with the reloadable settings taken from next, the
@@ -31,21 +33,23 @@ func CanReload(key string) bool {
 func Reload(running, next *Config) (*Config, []string) {
 	c := *running
 	var warnings []string
-	forEachDiff("", reflect.ValueOf(&c).Elem(), reflect.ValueOf(next).Elem(), func(key string, oldValue, newValue reflect.Value) {
-		if CanReload(key) {
-			oldValue.Set(newValue)
-			return
-		}
-		if key == "autopilot" {
-			warnings = append(warnings, "autopilot has changed in the files, but the files set only the initial configuration: use 'praetor operator autopilot set-config'")
-			return
-		}
-		change := fmt.Sprintf("is now %v in the files but %v in the running agent", newValue, oldValue)
-		if key == "http_config.response_headers" { // may contain secrets; the other secret types redact themselves
-			change = "has changed in the files"
-		}
-		warnings = append(warnings, redact.Text(key+" "+change+": restart the agent to apply the change"))
-	})
+	forEachDiff("", reflect.ValueOf(&c).Elem(), reflect.ValueOf(next).Elem(),
+		func(key string, oldValue, newValue reflect.Value) {
+			if CanReload(key) {
+				oldValue.Set(newValue)
+				return
+			}
+			if key == "autopilot" {
+				warnings = append(warnings,
+					"autopilot has changed in the files, but the files set only the initial configuration: use 'praetor operator autopilot set-config'")
+				return
+			}
+			change := fmt.Sprintf("is now %v in the files but %v in the running agent", newValue, oldValue)
+			if key == "http_config.response_headers" { // may contain secrets; the other secret types redact themselves
+				change = "has changed in the files"
+			}
+			warnings = append(warnings, redact.Text(key+" "+change+": restart the agent to apply the change"))
+		})
 	return &c, warnings
 }
 
@@ -70,7 +74,8 @@ func (t TLS) SameTrust(u TLS) bool {
 		return p.VerifyIncoming == q.VerifyIncoming && p.CAFile == q.CAFile && p.CAPath == q.CAPath
 	}
 	return same(t.HTTPS, u.HTTPS) && same(t.RPC, u.RPC) &&
-		t.VerifyOutgoing == u.VerifyOutgoing && t.VerifyServerName == u.VerifyServerName && t.AutoEncrypt == u.AutoEncrypt
+		t.VerifyOutgoing == u.VerifyOutgoing && t.VerifyServerName == u.VerifyServerName &&
+		t.AutoEncrypt == u.AutoEncrypt
 }
 
 // forEachDiff calls report for each setting that differs between two values of the same

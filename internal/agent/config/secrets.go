@@ -110,7 +110,8 @@ func (s source) syntaxError(offset int, problem string) *Error {
 	e.Problem = quotedInput.ReplaceAllStringFunc(problem, func(q string) string {
 		number, isNumber := strings.CutPrefix(q, "the number ")
 		switch {
-		case q == `"30s"` || strings.Contains(e.Excerpt, strings.Trim(number, `"`)): // "30s" is the parser's own example
+		case q == `"30s"` || strings.Contains(e.Excerpt, strings.Trim(number, `"`)):
+			// "30s" is the parser's own example
 			return q
 		case isNumber:
 			return "a number"

@@ -99,10 +99,13 @@ func TestMessagesOmitCredentialsUnderAnyKey(t *testing.T) {
 
 func TestMessagesOmitCommandLineSecrets(t *testing.T) {
 	const key = "c2VzYW1lc2VzYW1lc2VzYW1lc2VzYW1l"
-	commandLines := [][]string{{"-encrypt=", "sesame"}, {"-encrypt" + key}, {"---encrypt=sesame"}, {"-token=sesame"}, {"-server", key}, {"-server=" + key}}
+	commandLines := [][]string{
+		{"-encrypt=", "sesame"}, {"-encrypt" + key}, {"---encrypt=sesame"}, {"-token=sesame"}, {"-server", key}, {"-server=" + key},
+	}
 	for _, g := range flagGroups {
 		for _, o := range g.options {
-			commandLines = append(commandLines, []string{"-" + o.names[0] + "=https://me:sesame@db"}, []string{"-" + o.names[0] + "=provider=aws client_secret=sesame"})
+			commandLines = append(commandLines, []string{"-" + o.names[0] + "=https://me:sesame@db"},
+				[]string{"-" + o.names[0] + "=provider=aws client_secret=sesame"})
 		}
 	}
 	for _, args := range commandLines {

@@ -56,7 +56,8 @@ type tlsLayer struct {
 
 func (l *tlsLayer) keys() table {
 	return table{
-		"ca_file": text(&l.CAFile), "ca_path": text(&l.CAPath), "cert_file": text(&l.CertFile), "key_file": text(&l.KeyFile),
+		"ca_file": text(&l.CAFile), "ca_path": text(&l.CAPath),
+		"cert_file": text(&l.CertFile), "key_file": text(&l.KeyFile),
 		"tls_min_version": parsed(nil, l.setMinVersion), "tls_cipher_suites": parsed(nil, l.setCiphers),
 		"verify_incoming": optionalBool(&l.verifyIncoming), "verify_outgoing": optionalBool(&l.verifyOutgoing),
 	}
@@ -72,7 +73,9 @@ func (l tlsLayer) withDefaults(base tlsLayer) tlsLayer {
 	}
 	l.CertFile, l.KeyFile = cmp.Or(l.CertFile, base.CertFile), cmp.Or(l.KeyFile, base.KeyFile)
 	l.MinVersion = cmp.Or(l.MinVersion, base.MinVersion)
-	l.verifyIncoming, l.verifyOutgoing, l.verifyHostname = cmp.Or(l.verifyIncoming, base.verifyIncoming), cmp.Or(l.verifyOutgoing, base.verifyOutgoing), cmp.Or(l.verifyHostname, base.verifyHostname)
+	l.verifyIncoming = cmp.Or(l.verifyIncoming, base.verifyIncoming)
+	l.verifyOutgoing = cmp.Or(l.verifyOutgoing, base.verifyOutgoing)
+	l.verifyHostname = cmp.Or(l.verifyHostname, base.verifyHostname)
 	l.VerifyIncoming = isTrue(l.verifyIncoming)
 	return l
 }
@@ -87,7 +90,10 @@ func (b *builder) tlsKeys() table {
 	rpc["verify_server_hostname"] = optionalBool(&layers.rpc.verifyHostname)
 	https["verify_outgoing"] = ignored // an agent calls its own API in process
 	maps.Copy(t, table{
-		"tls": object(table{"defaults": object(defaults), "https": object(https), "internal_rpc": object(rpc), "grpc": unsupported(noGRPC)}),
+		"tls": object(table{
+			"defaults": object(defaults), "https": object(https), "internal_rpc": object(rpc),
+			"grpc": unsupported(noGRPC),
+		}),
 		"auto_encrypt": object(table{
 			"tls": boolean(&layers.autoEncryptClient), "allow_tls": boolean(&layers.autoEncryptServer),
 			"dns_san": unsupported(noIssuing), "ip_san": unsupported(noIssuing),
@@ -105,7 +111,8 @@ func (b *builder) tlsKeys() table {
 func (l *tlsLayer) setMinVersion(s string) error {
 	version, ok := map[string]uint16{
 		"": 0, "tls_auto": tls.VersionTLS12,
-		"tlsv1_0": tls.VersionTLS10, "tlsv1_1": tls.VersionTLS11, "tlsv1_2": tls.VersionTLS12, "tlsv1_3": tls.VersionTLS13,
+		"tlsv1_0": tls.VersionTLS10, "tlsv1_1": tls.VersionTLS11,
+		"tlsv1_2": tls.VersionTLS12, "tlsv1_3": tls.VersionTLS13,
 		"tls10": tls.VersionTLS10, "tls11": tls.VersionTLS11, "tls12": tls.VersionTLS12, "tls13": tls.VersionTLS13,
 	}[strings.ToLower(s)]
 	if !ok {
@@ -186,7 +193,9 @@ func (b *builder) finishHTTPS(env Environment) (warnings []string, err error) {
 		return nil, errors.New("verify_incoming for HTTPS requires ca_file or ca_path to verify client certificates")
 	case p.MinVersion == tls.VersionTLS13 && p.Ciphers != nil:
 		return nil, errors.New("tls_cipher_suites cannot be enforced with tls_min_version TLSv1_3, whose suites are fixed: remove one of the two settings")
-	case p.VerifyIncoming && slices.ContainsFunc(b.HTTPListen(), func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() }):
+	case p.VerifyIncoming && slices.ContainsFunc(b.HTTPListen(), func(a netip.AddrPort) bool {
+		return !a.Addr().IsLoopback()
+	}):
 		warnings = append(warnings, "HTTPS requires a client certificate, but other machines can use plain HTTP without one: set ports.http to -1")
 	}
 	address, err := expandAddress(b.tls.address, env)

@@ -26,14 +26,17 @@ var unsupportedKeys = map[string]string{
 	"raft_logstore":               notConfigurable,
 	"advertise_reconnect_timeout": notConfigurable,
 	"default_query_time":          notConfigurable, "max_query_time": notConfigurable, "read_replica": notConfigurable,
-	"ae_interval": notConfigurable, "check_deregister_interval_min": notConfigurable, "check_reap_interval": notConfigurable, "consul": notConfigurable,
-	"sync_coordinate_interval_min": notConfigurable, "sync_coordinate_rate_target": notConfigurable, "raft_boltdb": notConfigurable,
+	"ae_interval": notConfigurable, "check_deregister_interval_min": notConfigurable,
+	"check_reap_interval": notConfigurable, "consul": notConfigurable,
+	"sync_coordinate_interval_min": notConfigurable,
+	"sync_coordinate_rate_target":  notConfigurable, "raft_boltdb": notConfigurable,
 	"raft_prevote_disabled": notConfigurable, "disable_kv_key_validation": notConfigurable,
 	"non_voting_server": notConfigurable, "rpc": notConfigurable, "server_rejoin_age_max": notConfigurable,
 	"tagged_addresses":     "use advertise_addr and advertise_addr_wan",
 	"advertise_addrs":      "use advertise_addr and ports",
-	"atlas_infrastructure": "Atlas was discontinued", "atlas_token": "Atlas was discontinued", "atlas_acl_token": "Atlas was discontinued",
-	"atlas_join": "Atlas was discontinued", "atlas_endpoint": "Atlas was discontinued",
+	"atlas_infrastructure": "Atlas was discontinued", "atlas_token": "Atlas was discontinued",
+	"atlas_acl_token": "Atlas was discontinued",
+	"atlas_join":      "Atlas was discontinued", "atlas_endpoint": "Atlas was discontinued",
 	"statsd_addr": "use telemetry.statsd_address", "statsite_addr": "use telemetry.statsite_address",
 	"statsite_prefix": "use telemetry.metrics_prefix", "dogstatsd_addr": "use telemetry.dogstatsd_addr",
 	"dogstatsd_tags": "use telemetry.dogstatsd_tags", "experiments": "experiments are not supported",
@@ -55,9 +58,11 @@ var ignoredKeys = []string{
 
 // unsupportedFlags is like unsupportedKeys, for flags.
 var unsupportedFlags = map[string]string{
-	"default-query-time": notConfigurable, "max-query-time": notConfigurable, "protocol": notConfigurable, "raft-protocol": notConfigurable,
+	"default-query-time": notConfigurable, "max-query-time": notConfigurable,
+	"protocol": notConfigurable, "raft-protocol": notConfigurable,
 	"retry-max-wan": retriesForever,
-	"grpc-port":     noGRPC, "grpc-tls-port": noGRPC, "primary-gateway": noMesh, "segment": noTenant, "partition": noTenant,
+	"grpc-port":     noGRPC, "grpc-tls-port": noGRPC, "primary-gateway": noMesh,
+	"segment": noTenant, "partition": noTenant,
 }
 
 // unsupportedBoolFlags is like unsupportedFlags, for flags that take no value.

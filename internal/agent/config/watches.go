@@ -50,7 +50,10 @@ func (b *builder) watch(d *decoder, v *hcl.Value) {
 	before := len(d.errs)
 	d.object(v, watchKeys(&w))
 	// "-" marks the types that require no argument.
-	requiredArg := map[string]string{"key": w.Key, "keyprefix": w.Prefix, "service": w.Service, "services": "-", "nodes": "-", "checks": "-", "event": "-"}
+	requiredArg := map[string]string{
+		"key": w.Key, "keyprefix": w.Prefix, "service": w.Service, "services": "-",
+		"nodes": "-", "checks": "-", "event": "-",
+	}
 	value, known := requiredArg[w.Type]
 	switch {
 	case len(d.errs) > before:
@@ -99,8 +102,10 @@ func watchKeys(w *Watch) table {
 	}
 	handlerType := "" // ignored: the other keys imply it
 	return table{
-		"type": text(&w.Type), "key": text(&w.Key), "prefix": text(&w.Prefix), "service": text(&w.Service), "tag": stringOrList(tag, listOf(tag)),
-		"passingonly": boolean(&w.PassingOnly), "state": text(&w.State), "name": text(&w.Event), "filter": text(&w.Filter),
+		"type": text(&w.Type), "key": text(&w.Key), "prefix": text(&w.Prefix), "service": text(&w.Service),
+		"tag":         stringOrList(tag, listOf(tag)),
+		"passingonly": boolean(&w.PassingOnly), "state": text(&w.State),
+		"name": text(&w.Event), "filter": text(&w.Filter),
 		"stale": boolean(&w.Stale), "token": secret(text(&w.Token)), "datacenter": text(&w.Datacenter),
 		"args": command, "handler": command, "handler_type": text(&handlerType),
 		"http_handler_config": object(table{

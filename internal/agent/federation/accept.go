@@ -45,7 +45,10 @@ func (f *Federation) Bindings(ctx context.Context) ([]api.DatacenterBinding, err
 	all := []api.DatacenterBinding{}
 	f.View(func(dir *wan.Directory) {
 		for _, l := range dir.List() {
-			b := api.DatacenterBinding{Name: l.Name, DatacenterCluster: apiCluster(l.Identity, l.Servers), Candidates: []api.DatacenterCluster{}}
+			b := api.DatacenterBinding{
+				Name: l.Name, DatacenterCluster: apiCluster(l.Identity, l.Servers),
+				Candidates: []api.DatacenterCluster{},
+			}
 			for _, candidate := range l.Candidates {
 				b.Candidates = append(b.Candidates, apiCluster(candidate.Identity, candidate.Servers))
 			}
@@ -127,7 +130,8 @@ func (f *Federation) Accept(ctx context.Context, name, cluster string) (r api.Ac
 	f.storeMu.Lock()
 	defer f.storeMu.Unlock()
 	if f.storeErr != nil {
-		return r, fmt.Errorf("accept datacenter %q: the change is in effect, but this server cannot store it: %w", name, f.storeErr)
+		return r, fmt.Errorf("accept datacenter %q: the change is in effect, but this server cannot store it: %w",
+			name, f.storeErr)
 	}
 	return r, nil
 }
@@ -159,7 +163,8 @@ func (f *Federation) runningServers(ctx context.Context, b wan.Binding) ([]strin
 func chooseCandidate(listing wan.Listing, cluster string, running []string) (none wan.Candidate, err error) {
 	var descriptions []string
 	for _, candidate := range listing.Candidates {
-		descriptions = append(descriptions, fmt.Sprintf("%s (%s)", formatClusterID(candidate.Cluster), strings.Join(apiCluster(candidate.Identity, candidate.Servers).Servers, ", ")))
+		descriptions = append(descriptions, fmt.Sprintf("%s (%s)", formatClusterID(candidate.Cluster),
+			strings.Join(apiCluster(candidate.Identity, candidate.Servers).Servers, ", ")))
 	}
 	i := slices.IndexFunc(listing.Candidates, func(candidate wan.Candidate) bool {
 		return cluster == "" || strings.EqualFold(cluster, formatClusterID(candidate.Cluster))
@@ -169,9 +174,11 @@ func chooseCandidate(listing wan.Listing, cluster string, running []string) (non
 		return none, api.Invalidf("Datacenter %q belongs to cluster %s, which is still running: %s. To replace it, stop these servers first",
 			listing.Name, formatClusterID(listing.Cluster), strings.Join(running, ", "))
 	case len(listing.Candidates) == 0:
-		return none, api.Invalidf("No cluster is waiting to be accepted as %q. Wait until the new cluster has a leader, run 'praetor join -wan ADDRESS' here with the address of one of its servers, and then repeat this command", listing.Name)
+		return none, api.Invalidf("No cluster is waiting to be accepted as %q. Wait until the new cluster has a leader, run 'praetor join -wan ADDRESS' here with the address of one of its servers, and then repeat this command",
+			listing.Name)
 	case i < 0, cluster == "" && len(listing.Candidates) > 1:
-		return none, api.Invalidf("These clusters are waiting to be accepted as %q: %s. Select one with -cluster (?cluster= in the HTTP API)", listing.Name, strings.Join(descriptions, "; "))
+		return none, api.Invalidf("These clusters are waiting to be accepted as %q: %s. Select one with -cluster (?cluster= in the HTTP API)",
+			listing.Name, strings.Join(descriptions, "; "))
 	case listing.Candidates[i].Cluster == listing.Cluster:
 		return none, api.Invalidf("Datacenter %q was not rebuilt: %v", listing.Name, wan.ErrMissedRecovery)
 	}

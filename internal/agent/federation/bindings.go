@@ -88,7 +88,9 @@ func (f *Federation) onTargetsResponded() {
 // needsFirstSync reports whether this server has yet to fetch the bindings from an
 // existing cluster.
 func (f *Federation) needsFirstSync() bool {
-	return !f.ready.Load() && slices.ContainsFunc(f.opts.LAN.Members(), func(m swim.Member) bool { return m.ID != f.opts.NodeID && agenttags.ParseAgent(m).Cluster != 0 })
+	return !f.ready.Load() && slices.ContainsFunc(f.opts.LAN.Members(), func(m swim.Member) bool {
+		return m.ID != f.opts.NodeID && agenttags.ParseAgent(m).Cluster != 0
+	})
 }
 
 // checkAdmission decides whether the joining members may enter the WAN pool. It is the
@@ -99,7 +101,8 @@ func (f *Federation) checkAdmission(joining, members []swim.Member) (err error) 
 			return err
 		}
 	}
-	if f.needsFirstSync() && !strings.EqualFold(agenttags.ParseAgent(joining[0]).Datacenter, f.opts.Config.Node.Datacenter) {
+	if f.needsFirstSync() && !strings.EqualFold(agenttags.ParseAgent(joining[0]).Datacenter,
+		f.opts.Config.Node.Datacenter) {
 		return errors.New("this server has not yet learned which cluster owns each datacenter name")
 	}
 	f.View(func(d *wan.Directory) {
@@ -178,7 +181,8 @@ func (f *Federation) update(change func(*wan.Directory)) {
 func (f *Federation) reportRemoteEpoch() {
 	self := f.opts.Status().Identity
 	for _, own := range f.stored {
-		if strings.EqualFold(own.Name, f.opts.Config.Node.Datacenter) && own.Cluster == self.Cluster && own.Epoch > self.Epoch {
+		if strings.EqualFold(own.Name, f.opts.Config.Node.Datacenter) &&
+			own.Cluster == self.Cluster && own.Epoch > self.Epoch {
 			f.opts.SetRemoteEpoch(own.Epoch) // retried in the next round
 		}
 	}
@@ -212,7 +216,8 @@ func (f *Federation) logChanges(bindings []wan.Binding, conflicts []string) (reb
 	for _, binding := range bindings {
 		i := slices.IndexFunc(f.stored, func(old wan.Binding) bool { return strings.EqualFold(old.Name, binding.Name) })
 		if i >= 0 && f.stored[i].Cluster != binding.Cluster {
-			f.opts.Log.Warn("agent: datacenter name now belongs to another cluster", "datacenter", binding.Name, "old_cluster", formatClusterID(f.stored[i].Cluster), "new_cluster", formatClusterID(binding.Cluster))
+			f.opts.Log.Warn("agent: datacenter name now belongs to another cluster", "datacenter", binding.Name,
+				"old_cluster", formatClusterID(f.stored[i].Cluster), "new_cluster", formatClusterID(binding.Cluster))
 		}
 		rebound = rebound || i < 0 || f.stored[i].Cluster != binding.Cluster
 	}

@@ -24,9 +24,10 @@ func (f *Federation) selectMembers(list func(*wan.Directory) []swim.Member) (ms 
 // bindings, so that an operator can see and remove them. Pool must not be nil.
 func (f *Federation) Members() []swim.Member {
 	ms := f.Pool.Members()
-	return slices.Concat(ms, slices.DeleteFunc(f.selectMembers((*wan.Directory).AbsentServers), func(absent swim.Member) bool {
-		return slices.ContainsFunc(ms, func(m swim.Member) bool { return m.Name == absent.Name })
-	}))
+	return slices.Concat(ms,
+		slices.DeleteFunc(f.selectMembers((*wan.Directory).AbsentServers), func(absent swim.Member) bool {
+			return slices.ContainsFunc(ms, func(m swim.Member) bool { return m.Name == absent.Name })
+		}))
 }
 
 // KnownServers returns the WAN pool's members and the servers outside it that may
@@ -51,7 +52,8 @@ func (f *Federation) onMembersChanged(ms []swim.Member) { f.Update(ms, f.Pool.RT
 // Names implements api.Datacenters. It sorts the datacenters by their current distance.
 func (f *Federation) Names() []string {
 	if f.Pool != nil {
-		_ = f.Pool.Loop.Call(context.Background(), func(time.Duration) { f.onMembersChanged(f.Pool.Members()) }) // fails only during shutdown
+		// fails only during shutdown
+		_ = f.Pool.Loop.Call(context.Background(), func(time.Duration) { f.onMembersChanged(f.Pool.Members()) })
 	}
 	return f.Datacenters.Names()
 }
@@ -83,7 +85,9 @@ func (f *Federation) Coordinates() []api.DatacenterCoordinates {
 		all[i] = api.DatacenterCoordinates{Datacenter: name, AreaID: "wan", Coordinates: []api.Coordinate{}}
 	}
 	for _, m := range f.Pool.Members() {
-		i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, agenttags.ParseAgent(m).Datacenter) })
+		i := slices.IndexFunc(names, func(name string) bool {
+			return strings.EqualFold(name, agenttags.ParseAgent(m).Datacenter)
+		})
 		if coord, ok := coords[m.Name]; ok && i >= 0 {
 			node := strings.TrimSuffix(m.Name, "."+names[i])
 			all[i].Coordinates = append(all[i].Coordinates, api.Coordinate{Node: node, Coord: coord})

@@ -72,7 +72,8 @@ func (f *Federation) joinAbsent(ctx context.Context) bool {
 	for _, m := range absent {
 		f.tasks.Go(func() {
 			if err := f.Pool.JoinOne(ctx, m.Addr.String()); err != nil {
-				f.opts.Log.Debug("agent: cannot join a remote server that is missing from the WAN pool", "pool", "wan", "member", m.Name, "error", err)
+				f.opts.Log.Debug("agent: cannot join a remote server that is missing from the WAN pool",
+					"pool", "wan", "member", m.Name, "error", err)
 			}
 		})
 	}
@@ -127,7 +128,10 @@ func (f *Federation) runRound(ctx context.Context, includeFailed bool) roundResu
 		if !includeFailed && !n.State.Live() {
 			continue
 		}
-		p := wan.Peer{Datacenter: msg.Datacenter, Identity: msg.Identity, Server: wan.Server{Name: n.Name + "." + msg.Datacenter, Addr: agenttags.ParseAgent(n).Addr}}
+		p := wan.Peer{
+			Datacenter: msg.Datacenter, Identity: msg.Identity,
+			Server: wan.Server{Name: n.Name + "." + msg.Datacenter, Addr: agenttags.ParseAgent(n).Addr},
+		}
 		start(p, func() {
 			reply, err := f.opts.DialLAN.ExchangeBindings(ctx, p.Addr, msg)
 			f.update(func(d *wan.Directory) {
@@ -149,7 +153,9 @@ func (f *Federation) runRound(ctx context.Context, includeFailed bool) roundResu
 	}
 	exchanges.Wait()
 	voters := f.opts.Status().Config.Voters
-	otherVoters := len(slices.DeleteFunc(slices.Clone(voters), func(p raft.Peer) bool { return string(p.ID) == f.opts.NodeID }))
+	otherVoters := len(slices.DeleteFunc(slices.Clone(voters), func(p raft.Peer) bool {
+		return string(p.ID) == f.opts.NodeID
+	}))
 	// Together with this server, half of the other voters form a majority.
 	r.hasQuorum = !panicked && len(voters) > 0 && 2*responded >= otherVoters
 	return r

@@ -76,8 +76,9 @@ var errNoWAN = errors.New("WAN Federation is disabled: ports.serf_wan is -1 on t
 func New(ctx context.Context, opts Options) (*Federation, error) {
 	cfg := opts.Config
 	f := &Federation{
-		Datacenters: transport.NewDatacenters(ctx, opts.DialWAN, cfg.Node.Datacenter, opts.NodeID, cfg.Raft.LeaderWait, opts.Log),
-		opts:        opts, changed: make(chan struct{}, 1), roundRequested: make(chan struct{}, 1),
+		Datacenters: transport.NewDatacenters(ctx, opts.DialWAN, cfg.Node.Datacenter,
+			opts.NodeID, cfg.Raft.LeaderWait, opts.Log),
+		opts: opts, changed: make(chan struct{}, 1), roundRequested: make(chan struct{}, 1),
 	}
 	f.Self = func() agenttags.Identity { return opts.Status().Identity }
 	if opts.Port == nil {

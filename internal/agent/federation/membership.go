@@ -143,7 +143,8 @@ func (f *Federation) switchPool(ctx context.Context, leave bool) error {
 	}
 	f.left.Store(leave)
 	f.update(func(d *wan.Directory) { d.SetLeftPool(leave) })
-	f.opts.Log.Info("agent: an operator changed this datacenter's WAN pool membership", "pool", "wan", "in_wan_pool", !leave)
+	f.opts.Log.Info("agent: an operator changed this datacenter's WAN pool membership",
+		"pool", "wan", "in_wan_pool", !leave)
 	return nil
 }
 
@@ -154,7 +155,8 @@ func (f *Federation) joinNeighbors(ctx context.Context) {
 	for name, addr := range f.missingNeighbors() {
 		joins.Go(func() {
 			if err := f.Pool.JoinOne(ctx, addr.String()); err != nil {
-				f.opts.Log.Debug("agent: cannot join a local server that is missing from the WAN pool", "pool", "wan", "member", name, "error", err)
+				f.opts.Log.Debug("agent: cannot join a local server that is missing from the WAN pool",
+					"pool", "wan", "member", name, "error", err)
 			}
 		})
 	}
@@ -163,7 +165,8 @@ func (f *Federation) joinNeighbors(ctx context.Context) {
 
 // missingNeighbors returns the servers of this cluster that are not in the WAN pool.
 func (f *Federation) missingNeighbors() map[string]netip.AddrPort {
-	return wan.MissingServers(f.opts.Config.Node.Datacenter, f.neighbors(), f.Pool.Members(), uint16(f.opts.Config.Ports.SerfWAN))
+	return wan.MissingServers(f.opts.Config.Node.Datacenter, f.neighbors(),
+		f.Pool.Members(), uint16(f.opts.Config.Ports.SerfWAN))
 }
 
 // neighbors returns the other servers of this cluster in the LAN pool.

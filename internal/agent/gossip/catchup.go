@@ -110,13 +110,15 @@ func (g *Guard) applyRemovals(keys []keyring.Key, peerRemovals keyring.Removals)
 // keys, including the configured one, and reports whether the primary key changed.
 func (g *Guard) replacePrimary(ctx context.Context, n network.Network, to netip.AddrPort, rejected *keyring.Ring) bool {
 	for _, k := range rejected.Keys()[1:] {
-		if other, err := rejected.Do(keyring.Request{Op: keyring.Use, Key: k}); err == nil && g.catchUp(ctx, n, to, other) == nil {
+		if other, err := rejected.Do(keyring.Request{Op: keyring.Use, Key: k}); err == nil &&
+			g.catchUp(ctx, n, to, other) == nil {
 			break
 		}
 	}
 	// If none of the ring's keys helped, try the configured key, unless it is too old
 	// to use, was already tried, or was removed.
-	if spare := g.retainedSpare; spare != nil && g.ring.Load() == rejected && time.Now().Before(g.retainedUntil) && !rejected.Has(spare.Primary()) && !g.wasRemoved(spare.Primary()) {
+	if spare := g.retainedSpare; spare != nil && g.ring.Load() == rejected && time.Now().Before(g.retainedUntil) &&
+		!rejected.Has(spare.Primary()) && !g.wasRemoved(spare.Primary()) {
 		_ = g.catchUp(ctx, n, to, spare) // the caller reports the rejection
 	}
 	return g.ring.Load().Primary() != rejected.Primary()

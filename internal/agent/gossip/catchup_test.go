@@ -21,7 +21,9 @@ func TestCatchUpAfterSharedMissedRotation(t *testing.T) {
 	if err := storedIn(data, other).save(other.ring.Load()); err != nil {
 		t.Fatal(err)
 	}
-	g, err := NewGuard(Encryption{Label: "dc1", Key: next, Dir: data, File: datadir.KeyringLAN, RemovalsFile: datadir.RemovedKeysLAN}, other.log)
+	g, err := NewGuard(Encryption{
+		Label: "dc1", Key: next, Dir: data, File: datadir.KeyringLAN, RemovalsFile: datadir.RemovedKeysLAN,
+	}, other.log)
 	if err != nil {
 		t.Fatal(err)
 	}

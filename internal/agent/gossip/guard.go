@@ -75,7 +75,9 @@ const (
 	dropBusy          = "busy" // too many concurrent exchanges
 )
 
-var dropReasons = []string{dropUnencrypted, dropNoKey, dropUndecryptable, dropMalformed, dropOversized, dropReplay, dropBusy}
+var dropReasons = []string{
+	dropUnencrypted, dropNoKey, dropUndecryptable, dropMalformed, dropOversized, dropReplay, dropBusy,
+}
 
 // Encryption configures how a pool's gossip is encrypted.
 type Encryption struct {
@@ -202,21 +204,29 @@ func (g *Guard) open(kind keyring.Kind, previous keyring.Nonce, b []byte) ([]byt
 	return plain, n, err
 }
 
-func (g *Guard) openWith(r *keyring.Ring, kind keyring.Kind, previous keyring.Nonce, b []byte) ([]byte, keyring.Nonce, error) {
+func (g *Guard) openWith(
+	r *keyring.Ring, kind keyring.Kind, previous keyring.Nonce, b []byte,
+) ([]byte, keyring.Nonce, error) {
 	_, sealed := keyring.IsSealed(b)
 	allowsPlaintext := r == nil || g.acceptPlaintext && !g.rejectPlaintext.Load()
 	switch {
 	case !sealed && kind != keyring.Control && allowsPlaintext:
 		return b, keyring.Nonce{}, nil
 	case r == nil && sealed:
-		return nil, keyring.Nonce{}, &dropError{dropNoKey, "message is encrypted, but this agent has no key: start this agent with -encrypt"}
+		return nil, keyring.Nonce{}, &dropError{
+			dropNoKey, "message is encrypted, but this agent has no key: start this agent with -encrypt",
+		}
 	case !sealed:
-		return nil, keyring.Nonce{}, &dropError{dropUnencrypted, "message is not encrypted, but this agent requires encryption: start the other agent with -encrypt"}
+		return nil, keyring.Nonce{}, &dropError{
+			dropUnencrypted, "message is not encrypted, but this agent requires encryption: start the other agent with -encrypt",
+		}
 	}
 	plain, n, err := r.Open(keyring.Context{Label: g.label, Kind: kind, Previous: previous}, b)
 	switch {
 	case errors.Is(err, keyring.ErrKey):
-		return nil, n, &dropError{dropUndecryptable, "message cannot be decrypted: the sender may have a different -encrypt key or datacenter"}
+		return nil, n, &dropError{
+			dropUndecryptable, "message cannot be decrypted: the sender may have a different -encrypt key or datacenter",
+		}
 	case err != nil:
 		return nil, n, &dropError{dropMalformed, err.Error()}
 	}

@@ -360,7 +360,8 @@ func TestFallsBackToConfiguredKeyWhenRingIsRejected(t *testing.T) {
 	port.Stream = func(context.Context, netip.AddrPort, []byte) ([]byte, error) { return []byte("\x01welcome"), nil }
 	go port.Run(t.Context())
 	send := func(g *Guard) error {
-		_, err := (&Port{net: network.System, Guard: g, log: g.log}).exchange(t.Context(), swim.Stream{To: port.tcp.Addr().(*net.TCPAddr).AddrPort(), Data: []byte("\x01hello")})
+		_, err := (&Port{net: network.System, Guard: g, log: g.log}).exchange(t.Context(),
+			swim.Stream{To: port.tcp.Addr().(*net.TCPAddr).AddrPort(), Data: []byte("\x01hello")})
 		return err
 	}
 	data := tempDir(t)
@@ -406,7 +407,8 @@ func TestFallsBackToConfiguredKeyWhenRingIsRejected(t *testing.T) {
 // with it are accepted.
 func FuzzGuard(f *testing.F) {
 	sender, _ := testGuard(f, "dc1", testKey(f, 1))
-	b := sender.ring.Load().Seal(nil, keyring.Context{Label: sender.label, Kind: keyring.Datagram}, keyring.Nonce{9}, []byte("genuine")) // fixed nonce, so that all fuzz workers get the same bytes
+	// fixed nonce, so that all fuzz workers get the same bytes
+	b := sender.ring.Load().Seal(nil, keyring.Context{Label: sender.label, Kind: keyring.Datagram}, keyring.Nonce{9}, []byte("genuine"))
 	f.Add(b)
 	f.Add([]byte("\x01clear"))
 	f.Fuzz(func(t *testing.T, in []byte) {

@@ -182,7 +182,9 @@ func (p *Pool) mergeSplitPools(ctx context.Context, initial []string) {
 
 // missingAddrs resolves targets and returns a random sample of the addresses at which
 // no live or failed member is known. See [join.UnjoinedAddrs].
-func (p *Pool) missingAddrs(ctx context.Context, targets []string, aliases map[netip.AddrPort]bool) (list []netip.AddrPort) {
+func (p *Pool) missingAddrs(
+	ctx context.Context, targets []string, aliases map[netip.AddrPort]bool,
+) (list []netip.AddrPort) {
 	for _, t := range targets {
 		addrs, _ := p.resolve(ctx, t)
 		list = append(list, addrs...)

@@ -58,7 +58,8 @@ func (g *Guard) serveKeyringRPC(c net.Conn, b []byte) {
 		}
 		reply := g.Do(req)
 		if req.Op != keyring.List {
-			g.log.Info("gossip: handled keyring change request", "from", from, "operation", req.Op.String(), "error", reply.Err)
+			g.log.Info("gossip: handled keyring change request",
+				"from", from, "operation", req.Op.String(), "error", reply.Err)
 		}
 		b, previous = g.seal(keyring.Control, n, keyring.AppendReply(nil, reply))
 		if _, err := c.Write(wire.AppendFrame(nil, b)); err != nil {
@@ -112,7 +113,9 @@ func (g *Guard) applyRequest(req keyring.Request) keyring.Reply {
 
 // SendRequest sends a keyring request to the member at to. The error reports network
 // failures; a rejection by the member is reported in the Reply.
-func (g *Guard) SendRequest(ctx context.Context, n network.Network, to netip.AddrPort, req keyring.Request) (keyring.Reply, error) {
+func (g *Guard) SendRequest(
+	ctx context.Context, n network.Network, to netip.AddrPort, req keyring.Request,
+) (keyring.Reply, error) {
 	c, err := dialGossip(ctx, n, to)
 	if err != nil {
 		return keyring.Reply{}, err
@@ -128,19 +131,24 @@ func (g *Guard) SendRequest(ctx context.Context, n network.Network, to netip.Add
 }
 
 // roundTrip sends a request and reads the reply.
-func (g *Guard) roundTrip(c net.Conn, previous keyring.Nonce, req keyring.Request) (keyring.Reply, keyring.Nonce, error) {
+func (g *Guard) roundTrip(
+	c net.Conn, previous keyring.Nonce, req keyring.Request,
+) (keyring.Reply, keyring.Nonce, error) {
 	return g.roundTripWith(g.ring.Load(), c, previous, req)
 }
 
 // roundTripWith is like roundTrip, but uses the keys in r.
-func (g *Guard) roundTripWith(r *keyring.Ring, c net.Conn, previous keyring.Nonce, req keyring.Request) (keyring.Reply, keyring.Nonce, error) {
+func (g *Guard) roundTripWith(
+	r *keyring.Ring, c net.Conn, previous keyring.Nonce, req keyring.Request,
+) (keyring.Reply, keyring.Nonce, error) {
 	b, n := g.sealWith(r, keyring.Control, previous, keyring.AppendRequest(nil, req))
 	if _, err := c.Write(wire.AppendFrame(nil, b)); err != nil {
 		return keyring.Reply{}, n, err
 	}
 	b, err := wire.ReadFrame(c, nil, maxKeyringFrame)
 	if err != nil {
-		return keyring.Reply{}, n, fmt.Errorf("no response to keyring request (see the member's log for the reason): %w", err)
+		return keyring.Reply{}, n,
+			fmt.Errorf("no response to keyring request (see the member's log for the reason): %w", err)
 	}
 	plain, n, err := g.openWith(r, keyring.Control, n, b)
 	if err != nil {

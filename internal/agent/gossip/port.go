@@ -129,7 +129,10 @@ func (port *Port) serve(ctx context.Context, c net.Conn) {
 	defer c.Close()
 	b, err := readExchange(c, streamTimeout)
 	if errors.Is(err, wire.ErrTooLong) {
-		port.Guard.recordDrop(remoteAddr(c), &dropError{dropOversized, "invalid exchange: " + err.Error() + "; the sender appears to be another program, such as a Consul agent, which cannot join a Praetor cluster"})
+		port.Guard.recordDrop(remoteAddr(c), &dropError{
+			dropOversized, "invalid exchange: " + err.Error() +
+				"; the sender appears to be another program, such as a Consul agent, which cannot join a Praetor cluster",
+		})
 		return
 	}
 	if err != nil {
@@ -198,7 +201,8 @@ func (port *Port) StartStreams(ctx context.Context, ss []swim.Stream, reply func
 				b, err := port.exchange(ctx, s)
 				reply(s.ID, b, err)
 				if err == nil && swim.IsPushPull(s.Data) && port.Guard.Encrypts() {
-					_ = port.Guard.catchUp(ctx, port.net, s.To, port.Guard.ring.Load()) // on failure, the next exchange tries again
+					// on failure, the next exchange tries again
+					_ = port.Guard.catchUp(ctx, port.net, s.To, port.Guard.ring.Load())
 				}
 			}()
 		default:

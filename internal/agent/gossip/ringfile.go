@@ -30,11 +30,13 @@ func (g *Guard) loadRing(configured keyring.Key) error {
 	}
 	if r != nil {
 		if removed {
-			g.log.Warn("agent: the configured gossip key was removed from the keyring and is ignored; set encrypt to the current key", "history_file", g.data.Path(g.removalsFile))
+			g.log.Warn("agent: the configured gossip key was removed from the keyring and is ignored; set encrypt to the current key",
+				"history_file", g.data.Path(g.removalsFile))
 			configured = keyring.Key{}
 		}
 		if !configured.IsZero() && configured != r.Primary() {
-			g.log.Info("agent: the primary key in the keyring file differs from the configured key; the file takes precedence unless other members accept only the configured key", "file", g.data.Path(g.ringFile))
+			g.log.Info("agent: the primary key in the keyring file differs from the configured key; the file takes precedence unless other members accept only the configured key",
+				"file", g.data.Path(g.ringFile))
 		}
 		if !configured.IsZero() && !r.Has(configured) {
 			old := r.Keys()
@@ -52,7 +54,8 @@ func (g *Guard) loadRing(configured keyring.Key) error {
 		return nil
 	}
 	if removed {
-		return fmt.Errorf("keyring: the configured gossip key was removed with 'praetor keyring -remove', and this agent has no other key: set encrypt to the current key; if the key has been installed again, delete %s", g.data.Path(g.removalsFile))
+		return fmt.Errorf("keyring: the configured gossip key was removed with 'praetor keyring -remove', and this agent has no other key: set encrypt to the current key; if the key has been installed again, delete %s",
+			g.data.Path(g.removalsFile))
 	}
 	if r, err = keyring.New(configured); err != nil {
 		return err

@@ -32,7 +32,9 @@ type perClientListener struct {
 // each new connection; 0 means no limit. Each connection also occupies one element of
 // slots until it is closed. warn has the same parameters as slog.Logger.Warn.
 func PerClient(l net.Listener, limit func() int, slots chan struct{}, warn func(msg string, args ...any)) net.Listener {
-	return &perClientListener{Listener: l, limit: limit, slots: slots, warn: warn, open: map[string]map[*countedConn]bool{}}
+	return &perClientListener{
+		Listener: l, limit: limit, slots: slots, warn: warn, open: map[string]map[*countedConn]bool{},
+	}
 }
 
 // Accept implements net.Listener.
@@ -65,7 +67,8 @@ func (p *perClientListener) Accept() (net.Conn, error) {
 		reject(c, totalLimitResponse)
 		if times := p.totalWarning.Count(); times > 0 {
 			p.warn("agent: rejected an HTTP connection because the agent has too many open connections",
-				"client", host, "limit", cap(p.slots), "count", times, "setting", "the open file limit (ulimit -n, LimitNOFILE=)")
+				"client", host, "limit", cap(p.slots), "count", times,
+				"setting", "the open file limit (ulimit -n, LimitNOFILE=)")
 		}
 	}
 }

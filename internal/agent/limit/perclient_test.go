@@ -68,7 +68,9 @@ func TestClientOverLimitIsRejectedAndLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var warnings []string
 		inner := make(fakeListener)
-		l := PerClient(inner, func() int { return 2 }, make(chan struct{}, 100), func(_ string, args ...any) { warnings = append(warnings, fmt.Sprint(args...)) })
+		l := PerClient(inner, func() int { return 2 }, make(chan struct{}, 100), func(_ string, args ...any) {
+			warnings = append(warnings, fmt.Sprint(args...))
+		})
 		accepted := make(chan net.Conn, 100)
 		go func() {
 			for {
@@ -115,7 +117,9 @@ func TestClientOverLimitIsRejectedAndLogged(t *testing.T) {
 func TestTotalConnectionLimit(t *testing.T) {
 	var warnings []string
 	inner, slots := make(fakeListener, 10), make(chan struct{}, 3)
-	first := PerClient(inner, func() int { return 0 }, slots, func(_ string, args ...any) { warnings = append(warnings, fmt.Sprint(args...)) })
+	first := PerClient(inner, func() int { return 0 }, slots, func(_ string, args ...any) {
+		warnings = append(warnings, fmt.Sprint(args...))
+	})
 	other := make(fakeListener, 10)
 	second := PerClient(other, func() int { return 0 }, slots, nil)
 	closed, written := 0, new(strings.Builder)

@@ -120,7 +120,8 @@ func (c *Cache) Lookup(ctx context.Context, r Request) (Answer, error) {
 	}
 	r.cacheable, r.Watch = true, cfg.UseCache && (r.Kind == Service || r.Kind == Node)
 	last, known := c.lastKnown(r)
-	if cfg.UseCache || r.Datacenter != c.Datacenter || len(last.Value.allInstances()) <= c.maxWhole || last.Age > wholeMaxAge {
+	if cfg.UseCache || r.Datacenter != c.Datacenter ||
+		len(last.Value.allInstances()) <= c.maxWhole || last.Age > wholeMaxAge {
 		r = r.whole()
 	}
 	switch {
@@ -234,7 +235,8 @@ func (c *Cache) store(ctx context.Context, r Request, a Answer, sent time.Time) 
 	if r.Watch && !a.isEmpty() && c.cfg.Load().UseCache { // anyone can make up names that do not exist
 		w = c.watchFor(r.Subject)
 	}
-	if newer, outdated := c.answers.Put(r.Subject, a.result(r.Subject), sent, w); outdated && newer.Value.isOrderedFor(r) {
+	if newer, outdated := c.answers.Put(r.Subject, a.result(r.Subject), sent, w); outdated &&
+		newer.Value.isOrderedFor(r) {
 		return newer.Value, nil
 	}
 	return a, nil
@@ -246,11 +248,14 @@ func (a Answer) hasFailedOver(from string) bool {
 
 // watchFor returns the watch that keeps the answer for s current.
 func (c *Cache) watchFor(s Subject) *cache.Watch[Answer] {
-	return &cache.Watch[Answer]{Datacenter: s.Datacenter, Fetch: func(ctx context.Context, after uint64) (cache.Result[Answer], error) {
-		a, err := c.Next.Lookup(ctx, Request{Subject: s, MaxStale: c.cfg.Load().MaxStale, Watch: true, After: after})
-		c.noteRejection(s, err)
-		return a.result(s), err
-	}}
+	return &cache.Watch[Answer]{Datacenter: s.Datacenter,
+		Fetch: func(ctx context.Context, after uint64) (cache.Result[Answer], error) {
+			a, err := c.Next.Lookup(ctx, Request{
+				Subject: s, MaxStale: c.cfg.Load().MaxStale, Watch: true, After: after,
+			})
+			c.noteRejection(s, err)
+			return a.result(s), err
+		}}
 }
 
 // isDefinite reports whether err is a server's verdict rather than a failure to get one.
@@ -272,7 +277,8 @@ func (c *Cache) noteRejection(s Subject, err error) {
 		})
 	}
 	now, last := time.Now(), c.deniedAt.Load()
-	if acl.IsForbidden(err) && (last == nil || now.Sub(*last) >= deniedLogInterval) && c.deniedAt.CompareAndSwap(last, &now) {
+	if acl.IsForbidden(err) && (last == nil || now.Sub(*last) >= deniedLogInterval) &&
+		c.deniedAt.CompareAndSwap(last, &now) {
 		c.Log.Warn("dns: lookup failed because its token was rejected; check acl.tokens.dns, or the prepared query's token",
 			"datacenter", s.Datacenter, "name", s.Name, "error", err)
 	}

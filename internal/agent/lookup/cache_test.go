@@ -128,7 +128,8 @@ func TestOutageIsWaitedForAndLoggedOnce(t *testing.T) {
 		time.Sleep(fetchTimeout + probePause)
 		synctest.Wait()
 		r.want("web", "", 2, 0)
-		if log := r.log.String(); strings.Count(log, "\n") != 2 || !strings.Contains(log, "served_from_cache=2 oldest_age=1m0s") || r.gauge("age_seconds") != 0 {
+		if log := r.log.String(); strings.Count(log, "\n") != 2 || !strings.Contains(log, "served_from_cache=2 oldest_age=1m0s") ||
+			r.gauge("age_seconds") != 0 {
 			t.Errorf("age = %v, want 0 and two lines in the log:\n%s", r.gauge("age_seconds"), log)
 		}
 	})
@@ -300,7 +301,8 @@ func TestOutageDoesNotUndoCompleteSample(t *testing.T) {
 	}{{catalog.Filter{}, 200}, {catalog.Filter{Tags: []string{"v1"}}, 8}, {catalog.Filter{IPv6: true}, 8}} {
 		synctest.Test(t, func(t *testing.T) {
 			local := newLargeService()
-			s := source(NewCache(t.Context(), Config{MaxStale: time.Hour}, CacheOptions{Datacenter: "dc1", Next: local, Log: slog.New(slog.DiscardHandler)}), "")
+			s := source(NewCache(t.Context(), Config{MaxStale: time.Hour},
+				CacheOptions{Datacenter: "dc1", Next: local, Log: slog.New(slog.DiscardHandler)}), "")
 			c.filter.Health = catalog.NotCritical
 			want := func(first string, wholes int) {
 				t.Helper()
@@ -310,7 +312,8 @@ func TestOutageDoesNotUndoCompleteSample(t *testing.T) {
 					ids = append(ids, e.id)
 				}
 				if err != nil || slices.Min(ids) != first || local.wholes != wholes {
-					t.Fatalf("%+v: %v after %d whole reads (error: %v), want IDs from %s after %d", c, ids, local.wholes, err, first, wholes)
+					t.Fatalf("%+v: %v after %d whole reads (error: %v), want IDs from %s after %d",
+						c, ids, local.wholes, err, first, wholes)
 				}
 			}
 			want("0", 1)
@@ -334,7 +337,8 @@ func TestLargeServiceIsRarelyFetchedWhole(t *testing.T) {
 			t.Helper()
 			got, err := s.Sample(t.Context(), nil, "dc1", "web", catalog.Filter{}, 8)
 			if len(got.Instances) != instances || local.wholes != wholes || err != nil {
-				t.Fatalf("%d instances after %d whole reads (error: %v), want %d after %d", len(got.Instances), local.wholes, err, instances, wholes)
+				t.Fatalf("%d instances after %d whole reads (error: %v), want %d after %d",
+					len(got.Instances), local.wholes, err, instances, wholes)
 			}
 		}
 		want(100, 1)

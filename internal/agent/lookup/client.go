@@ -120,7 +120,9 @@ func (r *Request) decodeParams(params url.Values) {
 	limit, _ := strconv.ParseUint(params.Get("limit"), 10, 24)
 	if r.Limit = int(limit); r.Kind == Query {
 		client, _ := netip.ParseAddr(params.Get("client")) // the zero Addr means that the address is unknown
-		r.Name, r.Client = params.Get("name"), catalog.QuerySource{Node: params.Get("agent"), Addr: client, Limit: r.Limit, IPv6: params.Has("ipv6")}
+		r.Name, r.Client = params.Get("name"), catalog.QuerySource{
+			Node: params.Get("agent"), Addr: client, Limit: r.Limit, IPv6: params.Has("ipv6"),
+		}
 		return
 	}
 	health, _ := strconv.Atoi(params.Get("health"))

@@ -28,7 +28,9 @@ func (s *DNSSource) subject(kind Kind, dc, name string) Subject {
 }
 
 // Sample implements dns.Sampler.
-func (s *DNSSource) Sample(ctx context.Context, rng *rand.Rand, dc, name string, f catalog.Filter, limit int) (catalog.Sample, error) {
+func (s *DNSSource) Sample(
+	ctx context.Context, rng *rand.Rand, dc, name string, f catalog.Filter, limit int,
+) (catalog.Sample, error) {
 	a, err := s.Finder.Lookup(ctx, Request{Subject: s.subject(Service, dc, name), Limit: limit, Filter: f, Rand: rng})
 	return catalog.Sample{Instances: a.Instances, Partial: a.Partial}, err
 }
@@ -54,8 +56,12 @@ func (s *DNSSource) ByAddress(ctx context.Context, dc string, ip netip.Addr) (dn
 }
 
 // Query implements dns.Source.
-func (s *DNSSource) Query(ctx context.Context, rng *rand.Rand, dc, name string, client catalog.QuerySource) (*dns.QueryAnswer, error) {
-	a, err := s.Finder.Lookup(ctx, Request{Subject: s.subject(Query, dc, name), Limit: client.Limit, Client: client, Rand: rng})
+func (s *DNSSource) Query(
+	ctx context.Context, rng *rand.Rand, dc, name string, client catalog.QuerySource,
+) (*dns.QueryAnswer, error) {
+	a, err := s.Finder.Lookup(ctx, Request{
+		Subject: s.subject(Query, dc, name), Limit: client.Limit, Client: client, Rand: rng,
+	})
 	return a.Query, err
 }
 

@@ -44,28 +44,30 @@ func (s *Store) failoverTargets(ctx context.Context, r Request, oldest *time.Dur
 	if d, ok := ctx.Deadline(); ok && d.Before(deadline) {
 		deadline = d
 	}
-	return catalog.RemoteDatacenters{Nearest: nearest, Incomplete: incomplete, Ask: func(dc string, q *catalog.Query) ([]catalog.Instance, error) {
-		timeout := time.Until(deadline) / 2
-		failedAt, ok := s.lastTimeout.Load(dc)
-		// A penalized timeout is not recorded below, so the penalty expires and a later
-		// query gets the full timeout.
-		penalized := ok && time.Since(failedAt.(time.Time)) < penaltyPeriod
-		if penalized {
-			timeout = min(timeout, penaltyTimeout)
-		}
-		ctx, cancel := context.WithTimeout(ctx, timeout)
-		defer cancel()
-		service := Subject{Kind: Service, Datacenter: dc, Name: q.Service.Service, Token: r.Token}
-		a, err := s.lookupRemote(ctx, Request{Subject: service, MaxStale: min(r.MaxStale, failoverMaxStale)}, queryFilters(&q.Service))
-		*oldest = max(*oldest, a.Age)
-		switch {
-		case err == nil:
-			s.lastTimeout.Delete(dc)
-		case !penalized && errors.Is(err, context.DeadlineExceeded):
-			s.lastTimeout.Store(dc, time.Now())
-		}
-		return slices.DeleteFunc(a.Instances, func(i catalog.Instance) bool { return !q.Service.Selects(i) }), err
-	}}
+	return catalog.RemoteDatacenters{Nearest: nearest, Incomplete: incomplete,
+		Ask: func(dc string, q *catalog.Query) ([]catalog.Instance, error) {
+			timeout := time.Until(deadline) / 2
+			failedAt, ok := s.lastTimeout.Load(dc)
+			// A penalized timeout is not recorded below, so the penalty expires and a later
+			// query gets the full timeout.
+			penalized := ok && time.Since(failedAt.(time.Time)) < penaltyPeriod
+			if penalized {
+				timeout = min(timeout, penaltyTimeout)
+			}
+			ctx, cancel := context.WithTimeout(ctx, timeout)
+			defer cancel()
+			service := Subject{Kind: Service, Datacenter: dc, Name: q.Service.Service, Token: r.Token}
+			a, err := s.lookupRemote(ctx, Request{Subject: service, MaxStale: min(r.MaxStale, failoverMaxStale)},
+				queryFilters(&q.Service))
+			*oldest = max(*oldest, a.Age)
+			switch {
+			case err == nil:
+				s.lastTimeout.Delete(dc)
+			case !penalized && errors.Is(err, context.DeadlineExceeded):
+				s.lastTimeout.Store(dc, time.Now())
+			}
+			return slices.DeleteFunc(a.Instances, func(i catalog.Instance) bool { return !q.Service.Selects(i) }), err
+		}}
 }
 
 // queryFilters returns parameters that let the remote datacenter filter out most of the

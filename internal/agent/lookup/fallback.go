@@ -122,7 +122,8 @@ func (c *Cache) nodesOfInstances(at time.Time) map[Subject]cache.Item[Answer] {
 // fallBack serves r from an answer that no server has confirmed.
 func (c *Cache) fallBack(r Request, last cache.Item[Answer]) (Answer, error) {
 	a := last.Value
-	if all := a.allInstances(); c.FilterLive != nil && len(all) > 0 && r.Datacenter == c.Datacenter && !a.hasFailedOver(r.Datacenter) {
+	if all := a.allInstances(); c.FilterLive != nil && len(all) > 0 &&
+		r.Datacenter == c.Datacenter && !a.hasFailedOver(r.Datacenter) {
 		matching := slices.DeleteFunc(slices.Clone(all), func(i catalog.Instance) bool { return !r.Filter.Matches(i) })
 		if len(matching) > 0 {
 			if matching = c.FilterLive(matching); len(matching) == 0 {

@@ -105,7 +105,8 @@ func testNodesResolve(t *testing.T, kind Kind) {
 		s.down.Store(true)
 		wantNode := func(src *DNSSource, name string, found bool) {
 			t.Helper()
-			if n, err := src.Node(t.Context(), "dc1", name); found != (err == nil) || found && (n == nil || !strings.EqualFold(n.Node, name)) {
+			if n, err := src.Node(t.Context(), "dc1", name); found != (err == nil) ||
+				found && (n == nil || !strings.EqualFold(n.Node, name)) {
 				t.Errorf("node %s: %+v, %v; want found = %v", name, n, err, found)
 			}
 		}

@@ -15,7 +15,9 @@ func FuzzRemoteResponse(f *testing.F) {
 	f.Add([]byte(`null`))
 	f.Add([]byte(`{"Node": null, "Service": "web", "Nodes": [{}, null]}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		s := newSource(t, Config{MaxStale: time.Hour}, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(body) }))
+		s := newSource(t, Config{MaxStale: time.Hour}, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = w.Write(body)
+		}))
 		found, err := s.Service(t.Context(), "dc2", "web")
 		if err != nil && len(found) > 0 {
 			t.Errorf("Service() = %v, %v; want no instances with an error", found, err)

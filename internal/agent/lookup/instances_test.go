@@ -16,9 +16,18 @@ import (
 func testInstances() []catalog.Instance {
 	return []catalog.Instance{
 		{
-			Node:    &catalog.Node{ID: "id", Node: "n1", Address: "10.0.0.1", Datacenter: "dc1", Meta: map[string]string{"a": "b"}, CreateIndex: 1, ModifyIndex: 2},
-			Service: &catalog.Service{ID: "web1", Service: "web", Tags: []string{"v1"}, Port: 80, Weights: catalog.Weights{Passing: 1, Warning: 2}, CreateIndex: 3, ModifyIndex: 4},
-			Checks:  []*catalog.Check{{Node: "n1", CheckID: "c", Status: catalog.Critical, Output: "down", ServiceTags: []string{"v1"}}, {Node: "n1", CheckID: "d"}},
+			Node: &catalog.Node{
+				ID: "id", Node: "n1", Address: "10.0.0.1", Datacenter: "dc1", Meta: map[string]string{"a": "b"},
+				CreateIndex: 1, ModifyIndex: 2,
+			},
+			Service: &catalog.Service{
+				ID: "web1", Service: "web", Tags: []string{"v1"}, Port: 80, Weights: catalog.Weights{Passing: 1, Warning: 2},
+				CreateIndex: 3, ModifyIndex: 4,
+			},
+			Checks: []*catalog.Check{
+				{Node: "n1", CheckID: "c", Status: catalog.Critical, Output: "down", ServiceTags: []string{"v1"}},
+				{Node: "n1", CheckID: "d"},
+			},
 		},
 		{Node: &catalog.Node{}, Service: &catalog.Service{}, Checks: []*catalog.Check{}},
 	}

@@ -109,10 +109,12 @@ func (c *Cache) track(s Subject, o *outage, cause error) {
 	}
 	o.confirmed.Store(true)
 	c.Log.Warn("dns: no server responds; only names with a cached result within max_stale resolve",
-		o.logAttrs("datacenter", s.Datacenter, "max_stale", c.cfg.Load().MaxStale, "error", strings.ReplaceAll(cause.Error(), "\n", "; "))...)
+		o.logAttrs("datacenter", s.Datacenter, "max_stale", c.cfg.Load().MaxStale,
+			"error", strings.ReplaceAll(cause.Error(), "\n", "; "))...)
 	<-recovered
 	if c.ctx.Err() == nil {
-		c.Log.Info("dns: the servers respond again", o.logAttrs("datacenter", s.Datacenter, "outage", time.Since(o.start).Round(time.Millisecond))...)
+		c.Log.Info("dns: the servers respond again",
+			o.logAttrs("datacenter", s.Datacenter, "outage", time.Since(o.start).Round(time.Millisecond))...)
 	}
 }
 
@@ -154,5 +156,6 @@ func (c *Cache) AddMetrics(m *api.Metrics) {
 		api.Gauge{Name: "consul.dns.cache.watches", Value: float64(usage.Watches)},
 		api.Gauge{Name: "consul.dns.cache.outages", Value: float64(outages)},
 		api.Gauge{Name: "consul.dns.cache.age_seconds", Value: oldest.Seconds()})
-	m.Counters = append(m.Counters, api.Count("consul.dns.cache.hits", c.hits.Load(), nil), api.Count("consul.dns.stale_queries", c.stale.Load(), nil))
+	m.Counters = append(m.Counters, api.Count("consul.dns.cache.hits", c.hits.Load(), nil),
+		api.Count("consul.dns.stale_queries", c.stale.Load(), nil))
 }

@@ -27,13 +27,18 @@ func newGet(ctx context.Context, prefix, name, query string, token access.Creden
 	if strings.Contains(name, "/") {
 		u.RawPath = prefix + url.PathEscape(name)
 	}
-	r := http.Request{Method: http.MethodGet, URL: u, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: http.Header{}, Body: http.NoBody}
+	r := http.Request{
+		Method: http.MethodGet, URL: u, Proto: "HTTP/1.1", ProtoMajor: 1,
+		ProtoMinor: 1, Header: http.Header{}, Body: http.NoBody,
+	}
 	token.AddTo(r.Header)
 	return r.WithContext(ctx)
 }
 
 // lookupInAPI serves r from a server's HTTP API. params are added to the request.
-func lookupInAPI(ctx context.Context, send func(*http.Request) (*http.Response, error), r Request, params url.Values) (a Answer, err error) {
+func lookupInAPI(
+	ctx context.Context, send func(*http.Request) (*http.Response, error), r Request, params url.Values,
+) (a Answer, err error) {
 	var h http.Header
 	get := func(prefix, name string, dst any) error {
 		resp, err := send(newGet(ctx, prefix, name, params.Encode(), r.Token))
@@ -106,8 +111,9 @@ func toInstances(entries []api.ServiceEntry) []catalog.Instance {
 	for i, e := range entries {
 		node, s := catalog.Node(e.Node), e.Service
 		all[i] = catalog.Instance{Node: &node, Service: &catalog.Service{
-			Kind: s.Kind, ID: s.ID, Service: s.Service, Tags: s.Tags, Address: s.Address, TaggedAddresses: s.TaggedAddresses,
-			Meta: s.Meta, Port: s.Port, Weights: s.Weights, EnableTagOverride: s.EnableTagOverride,
+			Kind: s.Kind, ID: s.ID, Service: s.Service, Tags: s.Tags, Address: s.Address,
+			TaggedAddresses: s.TaggedAddresses,
+			Meta:            s.Meta, Port: s.Port, Weights: s.Weights, EnableTagOverride: s.EnableTagOverride,
 			CreateIndex: s.CreateIndex, ModifyIndex: s.ModifyIndex,
 		}}
 		for _, c := range e.Checks {

@@ -60,7 +60,8 @@ func newFixture(t *testing.T) *fixture {
 	port := transport.Handler(f.servers["dc1"], nil, Handler(store, "dc1", entropy.Source{}))
 	for _, finder := range []Finder{store, Client{"dc1", server{port}}} {
 		// Without a cache, every query shows the current state of the links.
-		h, err := dns.NewHandler(dns.DefaultConfig(), source(NewCache(t.Context(), Config{}, CacheOptions{Datacenter: "dc1", Next: finder}), ""))
+		h, err := dns.NewHandler(dns.DefaultConfig(),
+			source(NewCache(t.Context(), Config{}, CacheOptions{Datacenter: "dc1", Next: finder}), ""))
 		if err != nil {
 			t.Fatal(err)
 		}

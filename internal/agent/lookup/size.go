@@ -44,7 +44,8 @@ const (
 
 // size estimates the memory that a refers to, in bytes.
 func (a Answer) size() int {
-	n := instancesSize(a.Instances) + nodeSize(a.Node) + stringsSize(a.Owners.Services...) + stringsSize(a.Datacenters...)
+	n := instancesSize(a.Instances) + nodeSize(a.Node) +
+		stringsSize(a.Owners.Services...) + stringsSize(a.Datacenters...)
 	for _, members := range a.subsets {
 		n += memberSize * (1 + len(members))
 	}
@@ -60,12 +61,14 @@ func (a Answer) size() int {
 func instancesSize(instances []catalog.Instance) (n int) {
 	for _, i := range instances {
 		s := i.Service
-		n += nodeSize(i.Node) + rowSize + len(s.ID) + len(s.Service) + len(s.Address) + stringsSize(s.Tags...) + pairsSize(s.Meta)
+		n += nodeSize(i.Node) + rowSize + len(s.ID) + len(s.Service) + len(s.Address) +
+			stringsSize(s.Tags...) + pairsSize(s.Meta)
 		for name, a := range s.TaggedAddresses {
 			n += mapSize/2 + stringsSize(name, a.Address)
 		}
 		for _, c := range i.Checks {
-			n += rowSize + len(c.Node) + len(c.CheckID) + len(c.Name) + len(c.Notes) + len(c.Output) + len(c.Definition) +
+			n += rowSize + len(c.Node) + len(c.CheckID) + len(c.Name) + len(c.Notes) +
+				len(c.Output) + len(c.Definition) +
 				len(c.ServiceID) + len(c.ServiceName) + stringsSize(c.ServiceTags...)
 		}
 	}

@@ -99,14 +99,18 @@ func (s *Store) read(ctx context.Context, r Request) (a Answer, _ error) {
 		all, _ := cat.Instances(r.Name, nil)
 		a.Instances = access.Visible(caller, all, (*acl.Caller).MayReadInstance)
 	case r.Kind == Service && caller.May(acl.Service.Read(r.Name)):
-		a.Instances, a.Partial = sampleVisible(caller, r.Limit, func(n int) catalog.Sample { return cat.Sample(r.Name, r.Filter, n, r.Rand) })
+		a.Instances, a.Partial = sampleVisible(caller, r.Limit, func(n int) catalog.Sample {
+			return cat.Sample(r.Name, r.Filter, n, r.Rand)
+		})
 	}
 	return a, err
 }
 
 // sampleVisible calls draw with a growing limit until the sample has enough instances
 // that the caller may read, or is complete. It returns only those instances.
-func sampleVisible(caller *acl.Caller, limit int, draw func(limit int) catalog.Sample) (_ []catalog.Instance, partial bool) {
+func sampleVisible(
+	caller *acl.Caller, limit int, draw func(limit int) catalog.Sample,
+) (_ []catalog.Instance, partial bool) {
 	for n := limit; ; n *= 4 {
 		s := draw(n)
 		switch visible := access.Visible(caller, s.Instances, (*acl.Caller).MayReadInstance); {
@@ -118,7 +122,9 @@ func sampleVisible(caller *acl.Caller, limit int, draw func(limit int) catalog.S
 	}
 }
 
-func visibleOwners(ctx context.Context, caller *acl.Caller, cat *catalog.State, ip netip.Addr) (dns.AddressOwners, error) {
+func visibleOwners(
+	ctx context.Context, caller *acl.Caller, cat *catalog.State, ip netip.Addr,
+) (dns.AddressOwners, error) {
 	h, err := dns.SnapshotSource(func() *catalog.State { return cat }, "").ByAddress(ctx, "", ip)
 	if caller == nil {
 		return h, err
@@ -164,5 +170,7 @@ func (s *Store) lookupRemote(ctx context.Context, r Request, params url.Values) 
 			r.Token = access.Credential{}
 		}
 	}
-	return lookupInAPI(ctx, func(req *http.Request) (*http.Response, error) { return s.Others.Do(r.Datacenter, req) }, r, params)
+	return lookupInAPI(ctx, func(req *http.Request) (*http.Response, error) {
+		return s.Others.Do(r.Datacenter, req)
+	}, r, params)
 }

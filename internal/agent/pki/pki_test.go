@@ -87,7 +87,8 @@ func FuzzCertificates(f *testing.F) {
 	f.Add(text[:len(text)/2])
 	f.Fuzz(func(t *testing.T, b []byte) {
 		chain, err := parse(b)
-		if err == nil && VerifyAgent(chain, cas, signed.NotBefore.Add(day)) == nil && string(chain[0].RawTBSCertificate) != string(signed.RawTBSCertificate) {
+		if err == nil && VerifyAgent(chain, cas, signed.NotBefore.Add(day)) == nil &&
+			string(chain[0].RawTBSCertificate) != string(signed.RawTBSCertificate) {
 			t.Errorf("accepted %q", b)
 		}
 	})

@@ -20,7 +20,9 @@ import (
 
 // replaceFileDefinitions replaces the definitions that came from configuration files.
 // It applies the usable ones, and logs and returns an error for each of the others.
-func (r *Registry) replaceFileDefinitions(now time.Duration, services []localcatalog.Service, checks []localcatalog.Check) (unusable []error) {
+func (r *Registry) replaceFileDefinitions(
+	now time.Duration, services []localcatalog.Service, checks []localcatalog.Check,
+) (unusable []error) {
 	before := r.services()
 	unusable = r.state.ReplaceFileDefinitions(now, services, checks)
 	for _, err := range unusable {
@@ -113,7 +115,8 @@ func (r *Registry) eachFile(dir datadir.File, f func(b []byte) error) error {
 		}
 		if err != nil {
 			r.unusable.Store(file.Base(), true)
-			r.log.Error("agent: a stored definition is unusable, so its catalog entry is left unchanged; register it again or deregister it", "file", r.dir.Path(file), "error", err)
+			r.log.Error("agent: a stored definition is unusable, so its catalog entry is left unchanged; register it again or deregister it",
+				"file", r.dir.Path(file), "error", err)
 		}
 	}
 	return nil

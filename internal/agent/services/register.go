@@ -55,7 +55,8 @@ func (r *Registry) Checks() []*catalog.Check {
 // apiErr converts an error from package localcatalog to an API error of the matching kind.
 func apiErr(err error) error {
 	switch _, unknown := errors.AsType[*localcatalog.UnknownError](err); {
-	case err == nil, errors.Is(err, loop.ErrStopped), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+	case err == nil, errors.Is(err, loop.ErrStopped), errors.Is(err, context.Canceled),
+		errors.Is(err, context.DeadlineExceeded):
 		return err
 	case unknown:
 		return api.NotFoundf("%v", err)
@@ -204,7 +205,8 @@ func (r *Registry) Maintenance(ctx context.Context, service string, on bool, rea
 	if err != nil {
 		return err
 	}
-	r.log.Info("agent: maintenance mode changed", "enabled", on, "service", cmp.Or(service, "(the whole node)"), "reason", reason)
+	r.log.Info("agent: maintenance mode changed",
+		"enabled", on, "service", cmp.Or(service, "(the whole node)"), "reason", reason)
 	return nil
 }
 

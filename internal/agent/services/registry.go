@@ -93,9 +93,12 @@ const CallTimeout = 15 * time.Second
 
 // New returns a registry that contains the given definitions from the configuration
 // files, plus those registered over HTTP before the agent restarted.
-func New(ctx context.Context, c loop.Clock, o Options, services []localcatalog.Service, checks []localcatalog.Check) (*Registry, error) {
+func New(
+	ctx context.Context, c loop.Clock, o Options, services []localcatalog.Service, checks []localcatalog.Check,
+) (*Registry, error) {
 	r := &Registry{
-		loop: loop.New(c), ctx: ctx, servers: o.Servers, node: o.Local.Node.Node, log: o.Log, allowScripts: o.Scripts, dir: o.Dir,
+		loop: loop.New(c), ctx: ctx, servers: o.Servers, node: o.Local.Node.Node,
+		log: o.Log, allowScripts: o.Scripts, dir: o.Dir,
 		tokens: o.Tokens, agentToken: o.AgentToken, reportsDue: make(chan struct{}, 1),
 	}
 	r.callCtx, r.cancelCalls = context.WithCancel(ctx)
@@ -138,7 +141,9 @@ func (r *Registry) Close() { r.runner.Close() }
 
 // ReloadDefinitions replaces the node metadata and the definitions from the config files.
 // It returns one error for each unusable definition.
-func (r *Registry) ReloadDefinitions(ctx context.Context, node catalog.Node, services []localcatalog.Service, checks []localcatalog.Check) (unusable []error, err error) {
+func (r *Registry) ReloadDefinitions(
+	ctx context.Context, node catalog.Node, services []localcatalog.Service, checks []localcatalog.Check,
+) (unusable []error, err error) {
 	err = r.loop.Call(ctx, func(now time.Duration) {
 		r.state.SetNode(node)
 		unusable = r.replaceFileDefinitions(now, services, checks)

@@ -24,7 +24,8 @@ func TestFailingCheckIsLoggedWithoutSecrets(t *testing.T) {
 		"HTTP GET http://db/: 403 Forbidden Output: wrong hunter2": `reason="HTTP 403 Forbidden"`,
 		"cannot open\npostgres://app:hunter2@db/shop":              `reason="cannot open postgres://`,
 	} {
-		if got := logOf(t, localcatalog.Event{Kind: localcatalog.CheckFailing, Output: output}); !strings.Contains(got, want) || strings.Contains(got, "hunter2") {
+		if got := logOf(t, localcatalog.Event{Kind: localcatalog.CheckFailing, Output: output}); !strings.Contains(got, want) ||
+			strings.Contains(got, "hunter2") {
 			t.Errorf("output %q is logged as %q, want %s and no secret", output, got, want)
 		}
 	}

@@ -48,7 +48,9 @@ func (r *Registry) splitByToken(reg catalog.Registration) (parts []*tokenRegistr
 	partFor := func(token access.Credential) *tokenRegistration {
 		i := slices.IndexFunc(parts, func(p *tokenRegistration) bool { return p.token == token })
 		if i < 0 {
-			i, parts = len(parts), append(parts, &tokenRegistration{token, catalog.Registration{Node: reg.Node, SkipNodeUpdate: true}})
+			i, parts = len(parts), append(parts, &tokenRegistration{
+				token, catalog.Registration{Node: reg.Node, SkipNodeUpdate: true},
+			})
 		}
 		return parts[i]
 	}

@@ -51,7 +51,9 @@ func RuntimeMetrics() api.Metrics {
 func GossipGauges(name string, st swim.Stats, dropped map[string]uint64) []api.Gauge {
 	var list []api.Gauge
 	add := func(metric string, value uint64) {
-		list = append(list, api.Gauge{Name: "consul.gossip." + metric, Value: float64(value), Labels: map[string]string{"pool": name}})
+		list = append(list, api.Gauge{
+			Name: "consul.gossip." + metric, Value: float64(value), Labels: map[string]string{"pool": name},
+		})
 	}
 	add("packets_in", st.Traffic.PacketsIn)
 	add("packets_out", st.Traffic.PacketsOut)
@@ -73,7 +75,8 @@ func GossipGauges(name string, st swim.Stats, dropped map[string]uint64) []api.G
 	for reason, n := range map[string]uint64{
 		"malformed": st.Dropped.Malformed, "oversized": st.Dropped.Oversized,
 		"version": st.Dropped.Version, "label": st.Dropped.Label, "misdirected": st.Dropped.Misdirected,
-		"unmatched": st.Dropped.Unmatched, "unknown": st.Dropped.Unknown, "strangers": st.Dropped.Strangers, "full": st.Dropped.Full,
+		"unmatched": st.Dropped.Unmatched, "unknown": st.Dropped.Unknown,
+		"strangers": st.Dropped.Strangers, "full": st.Dropped.Full,
 	} {
 		dropped[reason] += n
 	}

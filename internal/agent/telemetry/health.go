@@ -112,7 +112,8 @@ func HealthGauges(cat *catalog.State) []api.Gauge {
 			gauge("consul.health.checks", checks.counts[s], map[string]string{"status": status})
 		}
 		for _, t := range worstServices {
-			gauge("consul.health.service.instances", t.counts[s], map[string]string{"service": t.name, "status": status})
+			gauge("consul.health.service.instances",
+				t.counts[s], map[string]string{"service": t.name, "status": status})
 		}
 		for _, t := range worstNodes {
 			if t.counts[s] > 0 {

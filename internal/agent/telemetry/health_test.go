@@ -15,7 +15,9 @@ func register(t *testing.T, cat *catalog.State, node, service string, checks ...
 	for i := range checks {
 		checks[i].Node, checks[i].Name = node, checks[i].CheckID
 	}
-	r := catalog.Registration{Node: catalog.Node{Node: node, Address: "10.0.0.1"}, Service: &catalog.Service{ID: service, Service: service}, Checks: checks}
+	r := catalog.Registration{
+		Node: catalog.Node{Node: node, Address: "10.0.0.1"}, Service: &catalog.Service{ID: service, Service: service}, Checks: checks,
+	}
 	txn := cat.Txn()
 	if err := txn.Apply(1, catalog.Command{Op: catalog.OpRegister, Registration: r}); err != nil {
 		t.Fatal(err)
@@ -37,9 +39,11 @@ func nonzero(gauges []api.Gauge) map[string]float64 {
 func TestHealthGaugesCountEachInstanceOnce(t *testing.T) {
 	cat := register(t, catalog.New(), "n1", "Web")
 	cat = register(t, cat, "n1", "healthy")
-	cat = register(t, cat, "n2", "web", catalog.Check{CheckID: "a", ServiceID: "web", Status: catalog.Warning}, catalog.Check{CheckID: "b", Status: catalog.Critical})
+	cat = register(t, cat, "n2", "web", catalog.Check{CheckID: "a", ServiceID: "web", Status: catalog.Warning},
+		catalog.Check{CheckID: "b", Status: catalog.Critical})
 	cat = register(t, cat, "n2", "db")
-	cat = register(t, cat, "n3", "web", catalog.Check{CheckID: "a", ServiceID: "web", Status: catalog.Critical}, catalog.Check{CheckID: "_node_maintenance", Status: catalog.Critical})
+	cat = register(t, cat, "n3", "web", catalog.Check{CheckID: "a", ServiceID: "web", Status: catalog.Critical},
+		catalog.Check{CheckID: "_node_maintenance", Status: catalog.Critical})
 	want := map[string]float64{
 		"consul.health.checks.warning": 1, "consul.health.checks.critical": 2, "consul.health.checks.maintenance": 1,
 		"consul.health.node.checks.n2.critical": 1, "consul.health.node.checks.n3.maintenance": 1,
@@ -59,7 +63,8 @@ func TestHealthGaugesKeepTheWorstAtTheLimit(t *testing.T) {
 	}
 	gauges := HealthGauges(cat)
 	got := nonzero(gauges)
-	if len(gauges) != 4*maxHealthSeries+5 || got["consul.health.omitted.service"] != 3 || got["consul.health.service.instances.worst.critical"] != 1 {
+	if len(gauges) != 4*maxHealthSeries+5 || got["consul.health.omitted.service"] != 3 ||
+		got["consul.health.service.instances.worst.critical"] != 1 {
 		t.Errorf("got %d gauges: %v", len(gauges), got)
 	}
 }

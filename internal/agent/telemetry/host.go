@@ -52,7 +52,8 @@ func forEachPair(text, separator string, f func(key, value string)) {
 //	MemTotal:        8048844 kB
 func (h *hostReader) memory() (m api.HostMemory) {
 	fields := map[string]*uint64{
-		"MemTotal": &m.Total, "MemAvailable": &m.Available, "MemFree": &m.Free, "Active": &m.Active, "Inactive": &m.Inactive,
+		"MemTotal": &m.Total, "MemAvailable": &m.Available, "MemFree": &m.Free,
+		"Active": &m.Active, "Inactive": &m.Inactive,
 		"Buffers": &m.Buffers, "Cached": &m.Cached, "Dirty": &m.Dirty, "Shmem": &m.Shared, "Slab": &m.Slab,
 		"PageTables": &m.PageTables, "SwapTotal": &m.SwapTotal, "SwapFree": &m.SwapFree, "Mapped": &m.Mapped,
 	}

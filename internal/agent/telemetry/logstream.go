@@ -67,7 +67,9 @@ const (
 // Wrap returns a handler that redacts each record and passes it to base and to all
 // listeners.
 func (s *LogStream) Wrap(base slog.Handler) slog.Handler {
-	return redact.Handler(&streamHandler{stream: s, base: base, withContext: func(h slog.Handler) slog.Handler { return h }})
+	return redact.Handler(&streamHandler{
+		stream: s, base: base, withContext: func(h slog.Handler) slog.Handler { return h },
+	})
 }
 
 // Listeners returns the current listeners.
@@ -140,12 +142,16 @@ func (h *streamHandler) render(ctx context.Context, r slog.Record, asJSON bool) 
 
 // WithAttrs implements slog.Handler.
 func (h *streamHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return &streamHandler{h.stream, h.base.WithAttrs(attrs), func(out slog.Handler) slog.Handler { return h.withContext(out).WithAttrs(attrs) }}
+	return &streamHandler{h.stream, h.base.WithAttrs(attrs), func(out slog.Handler) slog.Handler {
+		return h.withContext(out).WithAttrs(attrs)
+	}}
 }
 
 // WithGroup implements slog.Handler.
 func (h *streamHandler) WithGroup(name string) slog.Handler {
-	return &streamHandler{h.stream, h.base.WithGroup(name), func(out slog.Handler) slog.Handler { return h.withContext(out).WithGroup(name) }}
+	return &streamHandler{h.stream, h.base.WithGroup(name), func(out slog.Handler) slog.Handler {
+		return h.withContext(out).WithGroup(name)
+	}}
 }
 
 func (l *listener) queue(line []byte) {
@@ -181,7 +187,8 @@ func (s *LogStream) Listen(ctx context.Context, level slog.Level, asJSON bool, w
 		// where the lines are missing.
 		if n := l.dropped.Load(); n > 0 && len(l.lines) == 0 {
 			l.dropped.Add(^(n - 1)) // subtracts n
-			if write(l.formatNotice("agent: dropped log lines here because the client is reading too slowly", "lines", n)) != nil {
+			if write(l.formatNotice("agent: dropped log lines here because the client is reading too slowly",
+				"lines", n)) != nil {
 				return
 			}
 		}

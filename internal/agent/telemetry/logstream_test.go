@@ -51,7 +51,8 @@ func TestListenersReceiveRequestedLevels(t *testing.T) {
 				t.Errorf("listener got %s, want %s", all.String(), want)
 			}
 		}
-		if got := severe.String(); !strings.Contains(got, `"@message":"bad","pool":"wan","raft":{"term":4}}`) || strings.Contains(got, "fine") {
+		if got := severe.String(); !strings.Contains(got, `"@message":"bad","pool":"wan","raft":{"term":4}}`) ||
+			strings.Contains(got, "fine") {
 			t.Errorf("JSON listener got %s, want only the error line", got)
 		}
 		if got := base.String(); strings.Contains(got, "fine") || strings.Count(got, "\n") != 3 {
@@ -98,7 +99,8 @@ func TestSlowListenerDoesNotBlockLogging(t *testing.T) {
 		if len(got) != kept+2 {
 			t.Fatalf("got %d lines, want %d plus the drop notice and one later line", len(got), kept)
 		}
-		if want := fmt.Sprintf("lines=%d", 2000-kept); !strings.Contains(got[kept], want) || !strings.Contains(got[kept], "dropped log lines") {
+		if want := fmt.Sprintf("lines=%d", 2000-kept); !strings.Contains(got[kept], want) ||
+			!strings.Contains(got[kept], "dropped log lines") {
 			t.Errorf("got %s, want a line with %s", got[kept], want)
 		}
 		if !strings.Contains(got[kept+1], "afterward") {

@@ -45,7 +45,9 @@ func (s *Statsd) Lines(m api.Metrics) []string {
 		addDelta(c, func(n uint64, _ float64) string { return fmt.Sprintf("%d|c", n) })
 	}
 	for _, t := range m.Samples {
-		addDelta(t, func(n uint64, sum float64) string { return decimal(sum/float64(n)) + "|ms|@" + decimal(1/float64(n)) })
+		addDelta(t, func(n uint64, sum float64) string {
+			return decimal(sum/float64(n)) + "|ms|@" + decimal(1/float64(n))
+		})
 	}
 	s.last = current
 	return out

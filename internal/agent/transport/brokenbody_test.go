@@ -28,7 +28,10 @@ func TestUnreadableBodyDoesNotDemoteServer(t *testing.T) {
 	r.transport = tr
 	addr := netip.MustParseAddrPort(s.Listener.Addr().String())
 	member := func(host string) swim.Member {
-		return swim.Member{State: swim.Alive, Addr: netip.AddrPortFrom(netip.MustParseAddr(host), 1), Tags: agenttags.ServerTags("dc1", "1", int(addr.Port()))}
+		return swim.Member{
+			State: swim.Alive, Addr: netip.AddrPortFrom(netip.MustParseAddr(host), 1),
+			Tags: agenttags.ServerTags("dc1", "1", int(addr.Port())),
+		}
 	}
 	r.update([]swim.Member{member("127.0.0.1")}, "client") // added first, so it is tried first
 	r.update([]swim.Member{member("127.0.0.1"), member("127.0.0.2")}, "client")

@@ -39,9 +39,13 @@ type Datacenters struct {
 
 // NewDatacenters returns a Datacenters that initially knows only localDC. serverID is
 // this server's ID.
-func NewDatacenters(ctx context.Context, d Dialer, localDC, serverID string, leaderWait time.Duration, log *slog.Logger) *Datacenters {
+func NewDatacenters(
+	ctx context.Context, d Dialer, localDC, serverID string, leaderWait time.Duration, log *slog.Logger,
+) *Datacenters {
 	return &Datacenters{
-		sender: newSender(ctx, d, log), leaderWait: leaderWait, localDC: localDC, Self: func() agenttags.Identity { return agenttags.Identity{} },
+		sender: newSender(ctx, d, log), leaderWait: leaderWait, localDC: localDC, Self: func() agenttags.Identity {
+			return agenttags.Identity{}
+		},
 		directory: wan.New(localDC, serverID), changed: make(chan struct{}),
 	}
 }
@@ -140,7 +144,9 @@ func (d *Datacenters) Do(datacenter string, req *http.Request) (*http.Response, 
 }
 
 // send forwards a request to the servers of a datacenter.
-func (d *Datacenters) send(pool *forward.Pool, id *agenttags.Identity, datacenter string, req *http.Request) (*http.Response, error) {
+func (d *Datacenters) send(
+	pool *forward.Pool, id *agenttags.Identity, datacenter string, req *http.Request,
+) (*http.Response, error) {
 	req, err := bufferBody(req)
 	if err != nil {
 		return nil, err
@@ -169,7 +175,8 @@ func (d *Datacenters) send(pool *forward.Pool, id *agenttags.Identity, datacente
 		}
 	})
 	// Clients recognize this error by its prefix.
-	return nil, fmt.Errorf("Remote DC has no server currently reachable: datacenter %q, tried %s", datacenter, strings.Join(tried, "; "))
+	return nil, fmt.Errorf("Remote DC has no server currently reachable: datacenter %q, tried %s",
+		datacenter, strings.Join(tried, "; "))
 }
 
 // Ping sends a small request to one server to test whether it is reachable. If id is
@@ -195,7 +202,8 @@ func (d *Datacenters) Ping(ctx context.Context, server netip.AddrPort, id agentt
 // reveals its identity when it rejects a request meant for another cluster. Identify
 // returns zero on failure.
 func (d *Datacenters) Identify(ctx context.Context, server netip.AddrPort) agenttags.Identity {
-	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server.String()+pathProbe, nil) // the URL is valid
+	// the URL is valid
+	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server.String()+pathProbe, nil)
 	setCluster(req.Header, agenttags.Identity{Cluster: wan.UnknownCluster})
 	resp, err := d.transport.RoundTrip(req)
 	if err != nil {
@@ -211,7 +219,9 @@ func (d *Datacenters) Identify(ctx context.Context, server netip.AddrPort) agent
 const bindingWait = 4 * time.Second
 
 // route returns the servers of a datacenter and the identity that they must have.
-func (d *Datacenters) route(ctx context.Context, datacenter, from string) (pool *forward.Pool, id *agenttags.Identity, err error) {
+func (d *Datacenters) route(
+	ctx context.Context, datacenter, from string,
+) (pool *forward.Pool, id *agenttags.Identity, err error) {
 	d.Await(ctx, bindingWait, func(dir *wan.Directory) bool {
 		if pool, err = dir.Route(datacenter, from); err == nil {
 			id = dir.Identity(datacenter)

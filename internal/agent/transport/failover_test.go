@@ -56,7 +56,9 @@ func newFleet(t *testing.T, servers int, handle func(server int, w http.Response
 	agent := NewServers(t.Context(), Dialer{Network: near, Handshake: handshake}, "dc1", 7*time.Second, slog.New(slog.DiscardHandler))
 	var members []swim.Member
 	for i := range servers { // one at a time, so that they are tried in this order
-		members = append(members, swim.Member{Name: fmt.Sprint(i), State: swim.Alive, Addr: f.start(i), Tags: agenttags.ServerTags("dc1", fmt.Sprint(i), 8300)})
+		members = append(members, swim.Member{
+			Name: fmt.Sprint(i), State: swim.Alive, Addr: f.start(i), Tags: agenttags.ServerTags("dc1", fmt.Sprint(i), 8300),
+		})
 		agent.update(members, "client")
 	}
 	f.agent, f.proxy = agent, agent.Proxy()

@@ -63,7 +63,9 @@ const hangupWait = 250 * time.Millisecond
 
 // forward sends req to the servers in pool until one responds, as directed by package
 // forward. req must have been passed through bufferBody.
-func (s *sender) forward(req *http.Request, pool *forward.Pool, identity *agenttags.Identity, o forward.Options) (*http.Response, error) {
+func (s *sender) forward(
+	req *http.Request, pool *forward.Pool, identity *agenttags.Identity, o forward.Options,
+) (*http.Response, error) {
 	o.Read, o.Stream, o.Wait = isRead(req), isStream(req), blockingWait(req)
 	start := s.now()
 	f := &forwarder{sender: s, pool: pool, identity: identity, request: pool.NewRequest(start, o)}
@@ -103,7 +105,8 @@ func (s *sender) forward(req *http.Request, pool *forward.Pool, identity *agentt
 		if e = f.step(event); err == nil {
 			return resp, nil
 		}
-		tried = append(slices.DeleteFunc(tried, func(a attemptError) bool { return a.server == server }), attemptError{server, err})
+		tried = append(slices.DeleteFunc(tried, func(a attemptError) bool { return a.server == server }),
+			attemptError{server, err})
 		if event == forward.Canceled {
 			return nil, fmt.Errorf("request to server %v: %w", server, err)
 		}

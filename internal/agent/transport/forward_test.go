@@ -108,7 +108,8 @@ func TestRequestsOfAnyLengthArrive(t *testing.T) {
 		{name: "short", method: "PUT", target: "/v1/kv/a", body: "x", response: "true", requests: 1},
 		{name: "long body", method: "PUT", target: "/v1/kv/a", body: long, response: "true", requests: 1},
 		{name: "long response", method: "GET", target: "/v1/kv/a", response: long, requests: 2},
-		{name: "long response to a write", method: "PUT", target: "/v1/kv/a", response: long, requests: 1, fails: true}, // a write is not retried
+		// a write is not retried
+		{name: "long response to a write", method: "PUT", target: "/v1/kv/a", response: long, requests: 1, fails: true},
 		{name: "long response to a blocking query", method: "GET", target: "/v1/kv/a?index=1", response: long, requests: 1},
 		{name: "long response to a transaction", method: "PUT", target: "/v1/txn", body: "x", response: long, requests: 1},
 	} {
@@ -122,10 +123,12 @@ func TestRequestsOfAnyLengthArrive(t *testing.T) {
 			w := httptest.NewRecorder()
 			r.Proxy().ServeHTTP(w, httptest.NewRequest(test.method, test.target, strings.NewReader(test.body)))
 			if failed := w.Code == http.StatusInternalServerError; failed != test.fails || !failed && w.Body.String() != test.response {
-				t.Errorf("got status %d with %d bytes, want %d bytes (want failure: %t)", w.Code, w.Body.Len(), len(test.response), test.fails)
+				t.Errorf("got status %d with %d bytes, want %d bytes (want failure: %t)",
+					w.Code, w.Body.Len(), len(test.response), test.fails)
 			}
 			if string(got) != test.body || s.requests.Load() != test.requests {
-				t.Errorf("got %d requests, the last with a %d-byte body; want %d and %d", s.requests.Load(), len(got), test.requests, len(test.body))
+				t.Errorf("got %d requests, the last with a %d-byte body; want %d and %d",
+					s.requests.Load(), len(got), test.requests, len(test.body))
 			}
 		})
 	}

@@ -135,9 +135,10 @@ const (
 	blockingRequest         = "GET /v1/kv/a?consistent&index=7 HTTP/1.1\r\nHost: x\r\n\r\n"
 	blockingRequestWithBody = "GET /v1/kv/a?consistent&index=7 HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n{}"
 	writeRequest            = "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\n1"
-	txnRequest              = "PUT /v1/txn HTTP/1.1\r\nHost: x\r\nContent-Length: 48\r\n\r\n" + `[{"KV":{"Verb":"set","Key":"a","Value":"MQ=="}}]`
-	truncatedBody           = "Host: x\r\nContent-Length: 100\r\n\r\nhalf"
-	oversizedBody           = "Host: x\r\nContent-Length: 2000000\r\n\r\n"
+	txnRequest              = "PUT /v1/txn HTTP/1.1\r\nHost: x\r\nContent-Length: 48\r\n\r\n" +
+		`[{"KV":{"Verb":"set","Key":"a","Value":"MQ=="}}]`
+	truncatedBody = "Host: x\r\nContent-Length: 100\r\n\r\nhalf"
+	oversizedBody = "Host: x\r\nContent-Length: 2000000\r\n\r\n"
 )
 
 // blockAfter returns a fault that calls action and then blocks until the request is
@@ -156,19 +157,26 @@ func failWith(err error) func(*requestPath, context.Context) error {
 
 var interruptions = []interruption{
 	{name: "client disconnects while waiting", wantOnServer: "nothing", wantViaClient: "nothing", written: "",
-		requests: []string{blockingRequest, blockingRequestWithBody}, fault: func(p *requestPath, _ context.Context) error { p.conn.Close(); return nil }},
+		requests: []string{blockingRequest, blockingRequestWithBody}, fault: func(p *requestPath, _ context.Context) error {
+			p.conn.Close()
+			return nil
+		}},
 	{name: "client disconnects during a write", wantOnServer: "nothing", wantViaClient: "nothing", written: "maybe",
 		requests: []string{writeRequest, txnRequest}, fault: func(p *requestPath, _ context.Context) error { return p.conn.Close() }},
 	{name: "agent stops", wantOnServer: "500", wantViaClient: "500", written: "maybe",
-		requests: []string{readRequest, blockingRequest, blockingRequestWithBody, writeRequest, txnRequest}, fault: blockAfter(func(p *requestPath) { p.stop() })},
+		requests: []string{readRequest, blockingRequest, blockingRequestWithBody, writeRequest, txnRequest},
+		fault:    blockAfter(func(p *requestPath) { p.stop() })},
 	{name: "upstream server stops", wantOnServer: "-", wantViaClient: "500", written: "maybe",
-		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: blockAfter(func(p *requestPath) { p.stopServer() })},
+		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest},
+		fault:    blockAfter(func(p *requestPath) { p.stopServer() })},
 	{name: "request body is truncated", wantOnServer: "400", wantViaClient: "400", written: "no", requests: []string{
-		"PUT /v1/kv/a HTTP/1.1\r\n" + truncatedBody, "PUT /v1/txn HTTP/1.1\r\n" + truncatedBody, "PUT /v1/snapshot HTTP/1.1\r\n" + truncatedBody,
+		"PUT /v1/kv/a HTTP/1.1\r\n" + truncatedBody, "PUT /v1/txn HTTP/1.1\r\n" + truncatedBody,
+		"PUT /v1/snapshot HTTP/1.1\r\n" + truncatedBody,
 		"PUT /v1/catalog/register HTTP/1.1\r\n" + truncatedBody, "GET /v1/kv/a?index=7 HTTP/1.1\r\n" + truncatedBody,
 		"PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhalf"}},
 	{name: "request body is too large", wantOnServer: "413", wantViaClient: "413", written: "no", requests: []string{
-		"PUT /v1/kv/a HTTP/1.1\r\n" + oversizedBody, "PUT /v1/txn HTTP/1.1\r\n" + oversizedBody, "PUT /v1/catalog/register HTTP/1.1\r\n" + oversizedBody,
+		"PUT /v1/kv/a HTTP/1.1\r\n" + oversizedBody, "PUT /v1/txn HTTP/1.1\r\n" + oversizedBody,
+		"PUT /v1/catalog/register HTTP/1.1\r\n" + oversizedBody,
 		"PUT /v1/kv/a HTTP/1.1\r\n" + oversizedBody + strings.Repeat("x", 2000000)}},
 	{name: "no leader", wantOnServer: "500", wantViaClient: "500", written: "no",
 		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: failWith(state.ErrNoLeader)},
@@ -177,7 +185,9 @@ var interruptions = []interruption{
 	{name: "too many pending requests", wantOnServer: "429", wantViaClient: "429", written: "no",
 		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: failWith(state.ErrBusy)},
 	{name: "handler panics", wantOnServer: "nothing", wantViaClient: "500", written: "maybe",
-		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: func(*requestPath, context.Context) error { panic("injected panic") }},
+		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: func(*requestPath, context.Context) error {
+			panic("injected panic")
+		}},
 	{name: "response is truncated", wantOnServer: "partial", wantViaClient: "partial or 500", written: "maybe",
 		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, handler: func(rw http.ResponseWriter, _ *http.Request) {
 			_, _ = io.WriteString(rw, strings.Repeat("x", 100_000))
@@ -192,7 +202,8 @@ func TestInterruptedRequestsMatchDocumentation(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, row := range interruptions {
-		line := strings.TrimRight(fmt.Sprintf("//\t%-35s %-10s %-16s %s", row.name, row.wantOnServer, row.wantViaClient, row.written), " ") + "\n"
+		line := strings.TrimRight(fmt.Sprintf("//\t%-35s %-10s %-16s %s",
+			row.name, row.wantOnServer, row.wantViaClient, row.written), " ") + "\n"
 		if !strings.Contains(string(doc), line) {
 			t.Errorf("the documentation of package api lacks the line\n%s", line)
 		}

@@ -53,7 +53,8 @@ func ReportLeader(leader func() (string, time.Duration), h http.Handler) http.Ha
 func (s *sender) probe(identity agenttags.Identity, server netip.AddrPort) forward.ProbeResult {
 	ctx, cancel := context.WithTimeout(s.ctx, probeTimeout)
 	defer cancel()
-	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server.String()+pathProbe, nil) // the URL is valid
+	// the URL is valid
+	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server.String()+pathProbe, nil)
 	req.Header.Set(header.NoHold, "probe")
 	setCluster(req.Header, identity)
 	if s.needsACL {
@@ -66,7 +67,8 @@ func (s *sender) probe(identity agenttags.Identity, server netip.AddrPort) forwa
 	defer resp.Body.Close()
 	var result forward.ProbeResult
 	result.OK = json.NewDecoder(io.LimitReader(resp.Body, maxProbeResponse)).Decode(&result.Leader) == nil
-	if resp.StatusCode == http.StatusTooManyRequests { // an older server that is rate limiting; assume that it has a leader
+	if resp.StatusCode == http.StatusTooManyRequests {
+		// an older server that is rate limiting; assume that it has a leader
 		result = forward.ProbeResult{OK: true, Leader: server}
 	}
 	if result.LeaderAge, err = time.ParseDuration(resp.Header.Get(header.LeaderAge)); err != nil {

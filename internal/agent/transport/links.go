@@ -44,8 +44,12 @@ const (
 
 // NewLinks returns the Links for the server with ID self. Each link is created by the
 // first Send to its server.
-func NewLinks(ctx context.Context, d Dialer, self raft.NodeID, onUndelivered func(server.PeerMessage), onLost func(raft.NodeID)) *Links {
-	return &Links{ctx: ctx, self: self, dialer: d, onUndelivered: onUndelivered, onLost: onLost, byID: map[raft.NodeID]*link{}}
+func NewLinks(
+	ctx context.Context, d Dialer, self raft.NodeID, onUndelivered func(server.PeerMessage), onLost func(raft.NodeID),
+) *Links {
+	return &Links{
+		ctx: ctx, self: self, dialer: d, onUndelivered: onUndelivered, onLost: onLost, byID: map[raft.NodeID]*link{},
+	}
 }
 
 // link is the connection to one server.

@@ -28,12 +28,16 @@ func (discardNetwork) DialContext(context.Context, string, string) (net.Conn, er
 func TestLinkClosesOnlyWhenIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var closed atomic.Int32
-		dialer := Dialer{Network: discardNetwork{}, Handshake: func(c net.Conn, _ netip.AddrPort, _ byte) (net.Conn, error) { return c, nil }}
+		dialer := Dialer{
+			Network: discardNetwork{}, Handshake: func(c net.Conn, _ netip.AddrPort, _ byte) (net.Conn, error) { return c, nil },
+		}
 		links := NewLinks(t.Context(), dialer, "a",
 			func(m server.PeerMessage) { t.Errorf("message to %s was not delivered", m.To) },
 			func(raft.NodeID) { closed.Add(1) })
 		for range 4 {
-			links.Send(server.PeerMessage{To: "b", Addr: netip.MustParseAddrPort("10.0.0.2:8300"), Body: server.PeerBody{Forward: &server.Forward{ID: 7}}})
+			links.Send(server.PeerMessage{
+				To: "b", Addr: netip.MustParseAddrPort("10.0.0.2:8300"), Body: server.PeerBody{Forward: &server.Forward{ID: 7}},
+			})
 			time.Sleep(linkIdleTimeout * 2 / 3)
 		}
 		if n := closed.Load(); n != 0 {

@@ -40,7 +40,9 @@ func readClusterFile(d *datadir.Dir) (serverlist.ClusterIdentity, error) {
 }
 
 func writeClusterFile(d *datadir.Dir, identity serverlist.ClusterIdentity) error {
-	b, err := json.Marshal(clusterFile{strconv.FormatUint(uint64(identity.Cluster), 16), identity.Epoch, identity.Servers})
+	b, err := json.Marshal(clusterFile{
+		strconv.FormatUint(uint64(identity.Cluster), 16), identity.Epoch, identity.Servers,
+	})
 	if err != nil {
 		return err
 	}

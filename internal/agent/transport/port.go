@@ -48,8 +48,9 @@ const (
 
 // Limits of the server port.
 const (
-	MaxAgentConns     = 4096             // open connections over which agents forward requests
-	ReservedConns     = 256              // reserved for other servers and new connections; at most a quarter of the total
+	MaxAgentConns = 4096 // open connections over which agents forward requests
+	// reserved for other servers and new connections; at most a quarter of the total
+	ReservedConns     = 256
 	helloTimeout      = 10 * time.Second // for the first message of a protocol
 	maxHelloSize      = 256              // bytes in a server's ID
 	maxForwardStreams = 16384            // concurrent requests on one forwarding connection
@@ -87,7 +88,11 @@ type pendingConn struct {
 
 // NewPort returns a Port that accepts connections from l. conns limits the number of
 // concurrent connections, and is at most MaxAgentConns+ReservedConns.
-func NewPort(l net.Listener, conns int, h http.Handler, receive func(context.Context, raft.NodeID, server.PeerBody) error, log *slog.Logger) *Port {
+func NewPort(
+	l net.Listener, conns int, h http.Handler, receive func(
+		context.Context, raft.NodeID, server.PeerBody,
+	) error, log *slog.Logger,
+) *Port {
 	var protocols http.Protocols
 	protocols.SetUnencryptedHTTP2(true)
 	h = markForeign(h)
@@ -136,7 +141,8 @@ func (p *Port) warnFull(c net.Conn, maxConns int) {
 	times := p.fullWarning.Count()
 	p.mu.Unlock()
 	if times > 0 {
-		p.log.Warn("server port: too many connections, closing the newest", "limit", maxConns, "from", c.RemoteAddr(), "times", times)
+		p.log.Warn("server port: too many connections, closing the newest",
+			"limit", maxConns, "from", c.RemoteAddr(), "times", times)
 	}
 }
 
@@ -243,7 +249,8 @@ func (p *Port) serveFrames(ctx context.Context, c net.Conn, r *bufio.Reader, cal
 		if p.draining.Err() != nil { // Drain may have stopped waiting during the handshake
 			return errStopping
 		}
-		return mux.Serve(context.WithValue(ctx, foreignKey{}, caller.Foreign), c, p.handler, p.frames, p.draining.Done(), p.log)
+		return mux.Serve(context.WithValue(ctx, foreignKey{}, caller.Foreign),
+			c, p.handler, p.frames, p.draining.Done(), p.log)
 	}
 	return fmt.Errorf("unknown protocol byte %#x", caller.Protocol)
 }

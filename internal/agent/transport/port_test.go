@@ -25,10 +25,11 @@ func TestFullPortStillAcceptsLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	received := make(chan raft.NodeID, 1)
-	p := NewPort(l, MaxAgentConns+ReservedConns, http.NotFoundHandler(), func(_ context.Context, from raft.NodeID, _ server.PeerBody) error {
-		received <- from
-		return nil
-	}, slog.New(slog.DiscardHandler))
+	p := NewPort(l, MaxAgentConns+ReservedConns, http.NotFoundHandler(),
+		func(_ context.Context, from raft.NodeID, _ server.PeerBody) error {
+			received <- from
+			return nil
+		}, slog.New(slog.DiscardHandler))
 	for range MaxAgentConns {
 		p.conns[newUnusedConn()] = struct{}{}
 		p.agentSlots <- struct{}{}

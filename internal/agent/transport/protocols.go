@@ -128,7 +128,9 @@ func newProtocols(ctx context.Context, d Dialer, c trust.Credentials) *protocols
 			return liveConn{conn, uploads}, err
 		})
 	}
-	p.frames = mux.NewClient(framesCtx, func(ctx context.Context, addr string) (net.Conn, error) { return dial(ctx, portMux, addr) })
+	p.frames = mux.NewClient(framesCtx, func(ctx context.Context, addr string) (net.Conn, error) {
+		return dial(ctx, portMux, addr)
+	})
 	p.http2, p.uploads = newHTTP2(false), newHTTP2(true)
 	p.uploads.IdleConnTimeout = time.Minute // a server's connections are limited
 	return p

@@ -30,7 +30,9 @@ func startProxy(t *testing.T, ctx context.Context, h http.HandlerFunc) *httptest
 	t.Cleanup(tr.CloseIdleConnections)
 	r.transport = tr
 	addr := netip.MustParseAddrPort(backend.Listener.Addr().String())
-	r.update([]swim.Member{{State: swim.Alive, Addr: netip.AddrPortFrom(addr.Addr(), 1), Tags: agenttags.ServerTags("dc1", "1", int(addr.Port()))}}, "client")
+	r.update([]swim.Member{
+		{State: swim.Alive, Addr: netip.AddrPortFrom(addr.Addr(), 1), Tags: agenttags.ServerTags("dc1", "1", int(addr.Port()))},
+	}, "client")
 	front := httptest.NewUnstartedServer(r.Proxy())
 	front.Config = api.NewServer(ctx, r.Proxy())
 	front.Start()

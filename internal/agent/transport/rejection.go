@@ -43,7 +43,8 @@ func checkAccepted(req *http.Request, resp *http.Response, moved bool) (err erro
 		var body []byte
 		body, err = peek(resp, maxProbeResponse)
 		switch text := strings.TrimSpace(string(body)); {
-		case req.Header[header.NoHold] != nil && resp.Header[header.Leaderless] != nil && strings.Contains(text, state.ErrNoLeader.Error()):
+		case req.Header[header.NoHold] != nil && resp.Header[header.Leaderless] != nil &&
+			strings.Contains(text, state.ErrNoLeader.Error()):
 			err = errLeaderless
 		case text == state.ErrBusy.Error(), strings.HasPrefix(text, "Too many blocking queries"),
 			moved && strings.HasPrefix(text, "rate limit exceeded"):

@@ -32,7 +32,9 @@ func TestRejectionCompletesWhileBodyIsStalled(t *testing.T) {
 	defer tr.CloseIdleConnections()
 	r.transport = tr
 	addr := netip.MustParseAddrPort(backend.Listener.Addr().String())
-	r.update([]swim.Member{{State: swim.Alive, Addr: netip.AddrPortFrom(addr.Addr(), 1), Tags: agenttags.ServerTags("dc1", "1", int(addr.Port()))}}, "client")
+	r.update([]swim.Member{
+		{State: swim.Alive, Addr: netip.AddrPortFrom(addr.Addr(), 1), Tags: agenttags.ServerTags("dc1", "1", int(addr.Port()))},
+	}, "client")
 	front := httptest.NewUnstartedServer(r.Proxy())
 	front.EnableHTTP2 = true
 	front.StartTLS()

@@ -45,5 +45,6 @@ func (s *Servers) NodeEntries(ctx context.Context, node string) (v localcatalog.
 
 // UpdateCoordinate implements Cluster.
 func (s *Servers) UpdateCoordinate(ctx context.Context, node string, coord coordinate.Coordinate) error {
-	return s.call(ctx, http.MethodPost, pathCoordinate, coordinate.Append(wire.AppendString(nil, node), coord), new(bool))
+	return s.call(ctx, http.MethodPost, pathCoordinate,
+		coordinate.Append(wire.AppendString(nil, node), coord), new(bool))
 }

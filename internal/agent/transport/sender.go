@@ -43,10 +43,13 @@ type outgoing struct {
 
 // prepare makes out a copy of req for one server, with the context ctx. identity is the
 // cluster that the server must belong to; zero means any.
-func (s *sender) prepare(ctx context.Context, out *outgoing, req *http.Request, identity agenttags.Identity, server netip.AddrPort) {
+func (s *sender) prepare(ctx context.Context, out *outgoing, req *http.Request,
+	identity agenttags.Identity, server netip.AddrPort) {
 	out.Request = *req.WithContext(ctx) // a shallow copy is cheaper than Clone
 	// The query is unchanged, so that the server can reject an invalid one.
-	out.url = url.URL{Scheme: "http", Host: server.String(), Path: req.URL.Path, RawPath: req.URL.RawPath, RawQuery: req.URL.RawQuery}
+	out.url = url.URL{
+		Scheme: "http", Host: server.String(), Path: req.URL.Path, RawPath: req.URL.RawPath, RawQuery: req.URL.RawQuery,
+	}
 	out.URL, out.Header, out.Body = &out.url, forwardedHeader(req), attemptBody(req)
 	out.Close = false // other requests share the connection
 	setCluster(out.Header, identity)

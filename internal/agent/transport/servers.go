@@ -40,7 +40,8 @@ var _ Cluster = (*Servers)(nil)
 // Errors returned by a client agent that has no usable server.
 var (
 	errNoServers        = errors.New("No known Consul servers: this agent has not discovered any server through gossip; start it with -join=ADDRESS, or run 'praetor join ADDRESS'")
-	errClusterNotFormed = fmt.Errorf("%w: the known servers have not formed a cluster yet; see their logs for what they are waiting for", state.ErrNoLeader)
+	errClusterNotFormed = fmt.Errorf("%w: the known servers have not formed a cluster yet; see their logs for what they are waiting for",
+		state.ErrNoLeader)
 )
 
 // Servers is a client agent's view of the cluster. It sends requests to one server, and
@@ -129,7 +130,8 @@ func (s *Servers) RoundTrip(req *http.Request) (resp *http.Response, err error) 
 	// If only strangers are alive, try each server once: it may have returned or caught up.
 	onlyStrangers := list.Strangers().Awaited != nil
 	redial := !onlyStrangers && (len(list.Servers()) > 0 || list.ClusterForming())
-	resp, err = s.forward(req, &s.pool, &s.list.OwnCluster.Identity, forward.Options{LeaderWait: s.leaderWait, Redial: redial})
+	resp, err = s.forward(req, &s.pool, &s.list.OwnCluster.Identity,
+		forward.Options{LeaderWait: s.leaderWait, Redial: redial})
 	fwdErr, ok := err.(*forwardError)
 	switch {
 	case !ok, fwdErr.Failure == forward.Unknown && isRead(req):
@@ -195,10 +197,12 @@ func (s *Servers) update(members []swim.Member, selfID string) {
 	}
 	if old.Cluster != 0 && next.OwnCluster.Cluster != old.Cluster {
 		s.log.Warn("agent: this agent's cluster is permanently gone; switching to the servers of another cluster",
-			"old_cluster", fmt.Sprintf("%x", uint64(old.Cluster)), "new_cluster", fmt.Sprintf("%x", uint64(next.OwnCluster.Cluster)))
+			"old_cluster", fmt.Sprintf("%x", uint64(old.Cluster)), "new_cluster", fmt.Sprintf("%x",
+				uint64(next.OwnCluster.Cluster)))
 	}
 	if old.Cluster == next.OwnCluster.Cluster && old.Epoch < next.OwnCluster.Epoch {
-		s.log.Warn("agent: the cluster was recovered; servers that missed the recovery are no longer used", "epoch", next.OwnCluster.Epoch.String())
+		s.log.Warn("agent: the cluster was recovered; servers that missed the recovery are no longer used",
+			"epoch", next.OwnCluster.Epoch.String())
 	}
 	if s.OnUpdate != nil {
 		s.OnUpdate(members, &prev, &next)

@@ -308,7 +308,8 @@ func TestHalfClosedRequestsAreForwarded(t *testing.T) {
 		for _, request := range []string{readRequest, blockingRequest, blockingRequestWithBody, writeRequest, txnRequest} {
 			start := time.Now()
 			got := s.exchange(t, request)
-			if took := time.Since(start); !strings.HasPrefix(got, "HTTP/1.1 200") || !strings.HasSuffix(got, "result") || took > 4*time.Second {
+			if took := time.Since(start); !strings.HasPrefix(got, "HTTP/1.1 200") ||
+				!strings.HasSuffix(got, "result") || took > 4*time.Second {
 				t.Errorf("%.40q: got %q after %v", request, got, took)
 			}
 			if n := running.Load(); n != 0 {

@@ -69,7 +69,9 @@ func newStreams(ctx context.Context, dial func(ctx context.Context, addr string)
 // is a dial error.
 func (s *streams) RoundTrip(req *http.Request) (*http.Response, error) {
 	var connected atomic.Bool
-	ctx := httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
+	ctx := httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) {
+		connected.Store(true)
+	}})
 	resp, err := s.Transport.RoundTrip(req.WithContext(ctx))
 	for errors.Is(err, errNotConnected) {
 		if err := s.connect(ctx, req.URL.Host); err != nil {
@@ -107,7 +109,9 @@ func (s *streams) connect(ctx context.Context, addr string) error {
 }
 
 func (s *streams) sendPreflight(g *preflight, addr string) {
-	req := &http.Request{Method: http.MethodOptions, URL: &url.URL{Scheme: "http", Host: addr, Path: "*"}, Header: http.Header{}}
+	req := &http.Request{
+		Method: http.MethodOptions, URL: &url.URL{Scheme: "http", Host: addr, Path: "*"}, Header: http.Header{},
+	}
 	resp, err := s.Transport.RoundTrip(req.WithContext(context.WithValue(s.ctx, preflightKey{}, true)))
 	if g.err = err; err == nil {
 		resp.Body.Close()

@@ -87,7 +87,8 @@ func TestRemoteRequestsTimeOut(t *testing.T) {
 			start := time.Now()
 			_, err := d.Do("dc2", req)
 			if elapsed := time.Since(start); elapsed != test.timeout || requests.Load() != test.requests {
-				t.Errorf("%s %s: ended after %v, with %d servers tried; want %v and %d", test.method, test.url, elapsed, requests.Load(), test.timeout, test.requests)
+				t.Errorf("%s %s: ended after %v, with %d servers tried; want %v and %d",
+					test.method, test.url, elapsed, requests.Load(), test.timeout, test.requests)
 			}
 			if err == nil || !strings.Contains(err.Error(), "no response within") {
 				t.Errorf("%s %s: got %v, want a timeout error", test.method, test.url, err)
@@ -163,7 +164,9 @@ func TestOnlyUnansweredRequestsCountAsFailed(t *testing.T) {
 				<-req.Context().Done()
 				return nil, req.Context().Err()
 			})
-			s.update([]swim.Member{{State: swim.Alive, Addr: netip.MustParseAddrPort("127.0.0.1:1"), Tags: agenttags.ServerTags("dc1", "1", 1)}}, "client")
+			s.update([]swim.Member{
+				{State: swim.Alive, Addr: netip.MustParseAddrPort("127.0.0.1:1"), Tags: agenttags.ServerTags("dc1", "1", 1)},
+			}, "client")
 			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 			defer cancel()
 			if test.hangUp {

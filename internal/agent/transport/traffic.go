@@ -89,5 +89,7 @@ func (r trackedRequest) end(err error, canceled bool) {
 func (d *Datacenters) Traffic() []*Traffic {
 	d.traffic.mu.Lock()
 	defer d.traffic.mu.Unlock()
-	return slices.SortedFunc(maps.Values(d.traffic.all), func(a, b *Traffic) int { return strings.Compare(a.Datacenter, b.Datacenter) })
+	return slices.SortedFunc(maps.Values(d.traffic.all), func(a, b *Traffic) int {
+		return strings.Compare(a.Datacenter, b.Datacenter)
+	})
 }

@@ -119,7 +119,8 @@ func (p *Policy) acceptTLS(s session) (Caller, error) {
 	caller.Foreign = rule.isForeign(caller)
 	if err := rule.Check(caller); err != nil {
 		reason := []byte(err.Error())
-		_, _ = s.Write(wire.AppendFrame(serverProof[:], reason[:min(len(reason), maxRejection)])) // the caller is rejected even if this fails
+		// the caller is rejected even if this fails
+		_, _ = s.Write(wire.AppendFrame(serverProof[:], reason[:min(len(reason), maxRejection)]))
 		return caller, err
 	}
 	_, err = s.Write(wire.AppendFrame(serverProof[:], nil))

@@ -34,7 +34,9 @@ func (p *Policy) HandshakeWAN(c net.Conn, addr netip.AddrPort, protocol byte) (n
 	if !known {
 		return nil, errors.New("the server has left the WAN pool")
 	}
-	return p.handshake(c, protocol, callee{pki.ServerName(agenttags.ParseAgent(m).Datacenter, p.cfg.DNS.Domain), p.wan.Keys, needsPlaintext(m)})
+	return p.handshake(c, protocol, callee{
+		pki.ServerName(agenttags.ParseAgent(m).Datacenter, p.cfg.DNS.Domain), p.wan.Keys, needsPlaintext(m),
+	})
 }
 
 // callee describes the server that a caller is connecting to.

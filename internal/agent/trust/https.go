@@ -101,7 +101,8 @@ func (c *plainConn) Read(b []byte) (int, error) {
 	if !c.started && n > 0 {
 		c.started = true
 		if b[0] == tlsRecord {
-			c.policy.warn("tls: a client attempted HTTPS on the plain HTTP port; HTTPS is on ports.https", "from", c.RemoteAddr())
+			c.policy.warn("tls: a client attempted HTTPS on the plain HTTP port; HTTPS is on ports.https",
+				"from", c.RemoteAddr())
 			return 0, errors.New("TLS handshake on the plain HTTP port")
 		}
 	}

@@ -5,7 +5,8 @@ import "praetor/internal/security"
 // Requirements returns what this agent's own settings require of callers.
 func (p *Policy) Requirements() security.Mode {
 	s := p.current.Load()
-	certificate := security.Certificate | security.ServerName.If(s.VerifyServerName) | security.KeyInstead.If(s.AutoEncrypt)
+	certificate := security.Certificate | security.ServerName.If(s.VerifyServerName) |
+		security.KeyInstead.If(s.AutoEncrypt)
 	return security.Key.If(p.HasKey() && p.cfg.Encrypt.VerifyIncoming) | certificate.If(s.RPC.VerifyIncoming)
 }
 

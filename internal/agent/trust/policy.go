@@ -62,7 +62,8 @@ func New(cfg *config.Config, lan, wan Pool, log *slog.Logger) (*Policy, error) {
 	p.openConns.conns = map[*watchedConn]struct{}{}
 	t := cfg.TLS
 	err := p.Reload(t)
-	if err != nil && !t.RPC.VerifyIncoming && !t.VerifyOutgoing && !t.AutoEncrypt && !t.ForChecks && len(cfg.HTTPSListen()) == 0 {
+	if err != nil && !t.RPC.VerifyIncoming && !t.VerifyOutgoing && !t.AutoEncrypt &&
+		!t.ForChecks && len(cfg.HTTPSListen()) == 0 {
 		log.Warn("tls: failed to load the certificates; starting without them because no setting requires them", "error", err)
 		err = p.Reload(config.TLS{})
 	}
@@ -86,7 +87,8 @@ func (p *Policy) Reload(t config.TLS) (err error) {
 	}
 	p.verifyOwnCerts(s, time.Now())
 	if old := p.current.Load(); old != nil {
-		if err := cmp.Or(s.rpc.checkRegression(old.rpc, t.RPC), s.https.checkRegression(old.https, t.HTTPS)); err != nil {
+		if err := cmp.Or(s.rpc.checkRegression(old.rpc, t.RPC),
+			s.https.checkRegression(old.https, t.HTTPS)); err != nil {
 			return err
 		}
 	}
@@ -128,7 +130,8 @@ func (certs portCerts) checkRegression(old portCerts, c config.TLSPort) error {
 	if certs.ownErr == nil || old.ownErr != nil {
 		return nil
 	}
-	return fmt.Errorf("tls: other agents would reject the certificate %s: %w; replace it, or add its CA to ca_file", c.CertFile, certs.ownErr)
+	return fmt.Errorf("tls: other agents would reject the certificate %s: %w; replace it, or add its CA to ca_file",
+		c.CertFile, certs.ownErr)
 }
 
 func loadPortCerts(c config.TLSPort) (certs portCerts, err error) {
@@ -177,7 +180,9 @@ func (p *Policy) HealthCheckConfig() *tls.Config {
 	if !s.ForChecks {
 		return &tls.Config{}
 	}
-	c := &tls.Config{Certificates: s.rpc.own, ServerName: s.CheckName, MinVersion: s.RPC.MinVersion, CipherSuites: s.RPC.Ciphers}
+	c := &tls.Config{
+		Certificates: s.rpc.own, ServerName: s.CheckName, MinVersion: s.RPC.MinVersion, CipherSuites: s.RPC.Ciphers,
+	}
 	if s.rpc.cas != nil {
 		c.RootCAs = s.rpc.pool
 	}

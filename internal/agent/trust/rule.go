@@ -33,7 +33,8 @@ func (p *Policy) assess(caller *Caller) {
 	if !caller.tls {
 		return
 	}
-	caller.hasLANKey, caller.hasWANKey = slices.Contains(p.lan.Keys(), caller.key), slices.Contains(p.wan.Keys(), caller.key)
+	caller.hasLANKey = slices.Contains(p.lan.Keys(), caller.key)
+	caller.hasWANKey = slices.Contains(p.wan.Keys(), caller.key)
 	if caller.certErr = caller.presented.verify(&p.current.Load().rpc); caller.certErr != nil {
 		return
 	}
@@ -71,7 +72,10 @@ func (p *Policy) Rule() Rule {
 	case s.RPC.VerifyIncoming:
 		return Rule{requireCert: true, requireServerName: requireServerName, allowKeyInstead: s.AutoEncrypt}
 	case p.modeHas(security.Certificate) && len(s.rpc.cas) > 0:
-		return Rule{requireCert: true, requireServerName: requireServerName, allowKeyInstead: s.AutoEncrypt || p.modeHas(security.KeyInstead)}
+		return Rule{
+			requireCert: true, requireServerName: requireServerName,
+			allowKeyInstead: s.AutoEncrypt || p.modeHas(security.KeyInstead),
+		}
 	}
 	return Rule{requireKey: p.keyNotRequiredReason() == ""}
 }

@@ -42,7 +42,8 @@ func writeCertificates(t testing.TB) (dir string) {
 	}
 	for name, c := range map[string]*tls.Certificate{
 		"ca": ca, "other": other, "server": issue(ca, "server.dc1", r.Lifetime), "client": issue(ca, "client.dc1", r.Lifetime),
-		"dc2": issue(ca, "server.dc2", r.Lifetime), "foreign": issue(other, "server.dc1", r.Lifetime), "brief": issue(ca, "server.dc1", time.Hour),
+		"dc2": issue(ca, "server.dc2", r.Lifetime), "foreign": issue(other, "server.dc1", r.Lifetime),
+		"brief": issue(ca, "server.dc1", time.Hour),
 	} {
 		cert, key, err := pki.Encode(c)
 		if err := cmp.Or(err, os.WriteFile(filepath.Join(dir, name), append(cert, key...), 0o600)); err != nil {
@@ -241,7 +242,9 @@ func TestRunWarnsAboutExpiry(t *testing.T) {
 // inside or outside TLS.
 func FuzzFirstBytes(f *testing.F) {
 	dir := writeCertificates(f)
-	for _, seed := range []string{"", "P", "T\x16\x03\x01\x00\x01\x01", "\x16\x03\x01", "GET / HTTP/1.1", "F" + strings.Repeat("\x00", 32)} {
+	for _, seed := range []string{
+		"", "P", "T\x16\x03\x01\x00\x01\x01", "\x16\x03\x01", "GET / HTTP/1.1", "F" + strings.Repeat("\x00", 32),
+	} {
 		f.Add([]byte(seed), false)
 		f.Add([]byte(seed), true)
 	}

@@ -61,7 +61,8 @@ func (p *Policy) recheckConns() {
 	for _, c := range conns {
 		err := c.check(rule)
 		if err != nil && c.failing {
-			p.warn("tls: closed a connection whose credentials are no longer valid", "peer", c.RemoteAddr(), "reason", err)
+			p.warn("tls: closed a connection whose credentials are no longer valid",
+				"peer", c.RemoteAddr(), "reason", err)
 			c.Close()
 		}
 		c.failing = err != nil

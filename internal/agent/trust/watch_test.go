@@ -101,7 +101,9 @@ func TestReloadRejectsUnusableFiles(t *testing.T) {
 			p := must(newTestPolicy(dir, "server in name cert="+c.start))
 			before := p.current.Load()
 			next := before.TLS
-			next.RPC.CAFile, next.RPC.CertFile, next.RPC.KeyFile = filepath.Join(dir, c.ca), filepath.Join(dir, c.cert), filepath.Join(dir, c.cert)
+			next.RPC.CAFile = filepath.Join(dir, c.ca)
+			next.RPC.CertFile = filepath.Join(dir, c.cert)
+			next.RPC.KeyFile = filepath.Join(dir, c.cert)
 			if err := p.Reload(next); !strings.Contains(fmt.Sprint(err), c.want) || err != nil && p.current.Load() != before {
 				t.Errorf("%+v: unexpected result from Reload: %v", c, err)
 			}

@@ -26,7 +26,8 @@ func Check(t testing.TB, name string, run func() (size int)) {
 	size := run()
 	runtime.ReadMemStats(&after)
 	if got, limit := after.TotalAlloc-before.TotalAlloc, uint64(factor*size+allowance); got > limit && !detectsRaces() {
-		t.Errorf("%.200s: allocated %d kB for %d kB of input and output, want at most %d kB", name, got/1000, size/1000, limit/1000)
+		t.Errorf("%.200s: allocated %d kB for %d kB of input and output, want at most %d kB",
+			name, got/1000, size/1000, limit/1000)
 	}
 }
 

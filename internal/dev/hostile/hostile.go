@@ -45,7 +45,8 @@ var responses = map[string]any{
 	"GET event/list": []api.UserEvent{}, "PUT event/fire/": api.UserEvent{},
 	"GET coordinate/nodes": []apitypes.Coordinate{}, "GET coordinate/datacenters": []apitypes.DatacenterCoordinates{},
 
-	"GET catalog/datacenters": []string{}, "GET catalog/nodes": []api.Node{}, "GET catalog/node/": apitypes.NodeServices{},
+	"GET catalog/datacenters": []string{}, "GET catalog/nodes": []api.Node{},
+	"GET catalog/node/":    apitypes.NodeServices{},
 	"GET catalog/services": map[string][]string{}, "GET catalog/service/": []api.CatalogService{},
 	"GET catalog/node-services/": api.NodeServiceList{},
 	"GET health/":                []api.Check{}, "GET health/service/": []api.ServiceEntry{},

@@ -59,7 +59,8 @@ func (c *callChecker) resolveSelector(n ast.Node) (pkg, name string) {
 }
 
 func (c *callChecker) visitTest(n ast.Node) bool {
-	if pkg, name := c.resolveSelector(n); pkg == "time" && name == "Sleep" && !slices.Contains(c.importPaths(), "testing/synctest") {
+	if pkg, name := c.resolveSelector(n); pkg == "time" && name == "Sleep" &&
+		!slices.Contains(c.importPaths(), "testing/synctest") {
 		c.report(n.Pos(), "wait for an event, or use a virtual clock or testing/synctest", "test calls time.Sleep")
 	}
 	return true

@@ -62,7 +62,8 @@ var allowedImports = map[string][]string{
 
 // allowedTestImports lists additional exceptions for tests.
 var allowedTestImports = map[string][]string{
-	"api":                  {"internal/agent/transport"},  // the table of routes also runs through a client agent's proxy
+	// the table of routes also runs through a client agent's proxy
+	"api":                  {"internal/agent/transport"},
 	"raft/wal":             {"sim/disk"},                  // for a disk that can crash
 	"internal/consulsnap":  {"api/archive"},               // for the archive that wraps a snapshot
 	"api/filter":           {"internal/dev/cost"},         // to measure allocations
@@ -80,7 +81,8 @@ var thirdParty = []struct {
 	module       string
 	files, tests []string
 }{
-	{"github.com/miekg/dns", []string{"dns", "cmd/bench", "sim/model"}, []string{"dns", "internal/agent", "internal/faulttest", "sim", "cmd", "docs"}},
+	{"github.com/miekg/dns", []string{"dns", "cmd/bench", "sim/model"},
+		[]string{"dns", "internal/agent", "internal/faulttest", "sim", "cmd", "docs"}},
 	{"github.com/google/go-cmp", nil, []string{""}},
 }
 
@@ -154,7 +156,8 @@ func checkModuleImport(s *Source, to string) (rule, remedy string) {
 		return "package " + from + " imports " + to + ", and one of them is not in any layer",
 			"move it to a known directory, or add it to internal/dev/lint/layers.txt"
 	case to == "internal/dev/script" && !within(from, "sim") && !within(from, "cmd/sim"):
-		return "package " + from + " imports internal/dev/script outside of a test", "only tests and the simulator read scripts"
+		return "package " + from + " imports internal/dev/script outside of a test",
+			"only tests and the simulator read scripts"
 	case fromKey != toKey && ranks[toKey] >= ranks[fromKey]:
 		return "package " + from + " imports " + to + ", which is not below it",
 			"move the shared type down, or take a small interface or a function"
@@ -188,7 +191,9 @@ func checkThirdParty(s *Source, p string) (rule, remedy string) {
 		if withinAny(s.Dir(), t.files) || s.IsTest() && withinAny(s.Dir(), t.tests) {
 			return "", ""
 		}
-		return "import of " + p + " is not allowed in this package", "only dns and its clients in cmd/bench and sim/model import miekg/dns, and only tests import go-cmp"
+		return "import of " + p + " is not allowed in this package",
+			"only dns and its clients in cmd/bench and sim/model import miekg/dns, and only tests import go-cmp"
 	}
-	return "import of " + p + ", which is not an approved dependency", "use the standard library, or implement it in this module"
+	return "import of " + p + ", which is not an approved dependency",
+		"use the standard library, or implement it in this module"
 }

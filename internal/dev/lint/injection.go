@@ -16,10 +16,13 @@ var nonAgentCode = []string{"api/apitest", "api/client", "api/conformance", "int
 // allowedBypasses lists, by file, the names that are allowed even though they bypass
 // agent.Options.
 var allowedBypasses = map[string][]string{
-	"internal/agent/agent.go":       {"network.System"},                                   // the default of Options.Network
-	"internal/agent/config/load.go": {"net.LookupHost"},                                   // the default of config.Environment
-	"api/api.go":                    {"entropy.Source{}"},                                 // the defaults of api.Config
-	"dns/server.go":                 {"net.Listen", "net.ListenPacket", "network.System"}, // for a server outside an agent
+	// the default of Options.Network
+	"internal/agent/agent.go": {"network.System"},
+	// the default of config.Environment
+	"internal/agent/config/load.go": {"net.LookupHost"},
+	"api/api.go":                    {"entropy.Source{}"}, // the defaults of api.Config
+	// for a server outside an agent
+	"dns/server.go": {"net.Listen", "net.ListenPacket", "network.System"},
 }
 
 // bypasses lists, by package, the prefixes of names that open a socket or resolve a

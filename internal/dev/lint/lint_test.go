@@ -132,3 +132,24 @@ func TestTopLevelDirs(t *testing.T) {
 		t.Errorf("got %v, %v; want one finding for utils", got, err)
 	}
 }
+
+func TestLineWidthLimits(t *testing.T) {
+	x := func(n int) string { return strings.Repeat("x", n) }
+	for _, c := range []struct {
+		name, file, line string
+		want             int
+	}{
+		{"120 columns", "kv/x.go", "\t" + x(112) + " int", 0},
+		{"121 columns", "kv/x.go", "\t" + x(113) + " int", 1},
+		{"121 columns in a test", "kv/x_test.go", "\t" + x(113) + " int", 0},
+		{"141 columns in a test", "kv/x_test.go", "\t" + x(133) + " int", 1},
+		{"a long comment", "kv/x.go", "\t// " + x(120), 1},
+		{"a long string", "kv/x.go", "\tx = \"" + x(200) + "\"", 0},
+		{"a long string beside other code", "kv/x.go", "\t" + x(40) + " = \"" + x(200) + "\"", 1},
+	} {
+		src := "// Package kv is a stub.\npackage kv\n\nvar (\n" + c.line + "\n)\n"
+		if got := lintSource(t, c.file, src); len(got) != c.want {
+			t.Errorf("%s: got %q, want %d findings", c.name, got, c.want)
+		}
+	}
+}

@@ -27,7 +27,9 @@ var orderComment = regexp.MustCompile(`^// ?(un)?ordered: \w`)
 // CheckMapOrder type-checks the cores. A package with compile errors is checked as far
 // as possible.
 func CheckMapOrder(sources []*Source) []Finding {
-	l := &loader{files: make(map[string][]*Source), loaded: make(map[string]*types.Package), info: make(map[string]*types.Info)}
+	l := &loader{
+		files: make(map[string][]*Source), loaded: make(map[string]*types.Package), info: make(map[string]*types.Info),
+	}
 	for _, s := range sources {
 		if !s.IsTest() {
 			l.fset = s.fset
@@ -224,7 +226,9 @@ func (m *mapChecker) checkCall(call *ast.CallExpr) {
 			m.sorted[arg] = true
 		}
 	}
-	if pkg == "maps" && slices.Contains([]string{"Keys", "Values", "All"}, name) && !m.sorted[call] && !m.isExplained(call.Pos()) {
-		m.findings = append(m.findings, m.newFinding(call.Pos(), orderRemedy, "core depends on the order of maps.%s", name))
+	if pkg == "maps" && slices.Contains([]string{"Keys", "Values", "All"}, name) &&
+		!m.sorted[call] && !m.isExplained(call.Pos()) {
+		m.findings = append(m.findings, m.newFinding(call.Pos(), orderRemedy,
+			"core depends on the order of maps.%s", name))
 	}
 }

@@ -35,6 +35,7 @@ type Source struct {
 	Path string // relative to the module, with slashes
 	AST  *ast.File
 	fset *token.FileSet
+	text string
 }
 
 // Dir returns the file's directory, which is its package's path within the module.
@@ -76,7 +77,7 @@ func Parse(fset *token.FileSet, name string, src []byte) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Source{Path: name, AST: f, fset: fset}, nil
+	return &Source{Path: name, AST: f, fset: fset, text: string(src)}, nil
 }
 
 // Load parses all Go files under the module root. It skips testdata directories,
@@ -127,7 +128,8 @@ func isModule(dir string) bool {
 func Check(sources []*Source) []Finding {
 	var out []Finding
 	for _, s := range sources {
-		out = slices.Concat(out, CheckImports(s), CheckCalls(s), CheckInjection(s), CheckFileWrites(s), CheckStyle(s))
+		out = slices.Concat(out, CheckImports(s), CheckCalls(s), CheckInjection(s), CheckFileWrites(s), CheckStyle(s),
+			CheckLineWidths(s))
 	}
 	out = slices.Concat(out, CheckMapOrder(sources), CheckPackageComments(sources))
 	slices.SortFunc(out, func(a, b Finding) int {

@@ -30,7 +30,8 @@ var unfinishedMarker = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X)\b`)
 func CheckStyle(s *Source) []Finding {
 	var out []Finding
 	if n := s.line(s.AST.FileEnd - 1); n > maxFileLines {
-		out = append(out, s.newFinding(s.AST.FileEnd-1, "split it by topic", "file has %d lines, limit is %d", n, maxFileLines))
+		out = append(out, s.newFinding(s.AST.FileEnd-1, "split it by topic", "file has %d lines, limit is %d",
+			n, maxFileLines))
 	}
 	for _, d := range s.AST.Decls {
 		f, ok := d.(*ast.FuncDecl)
@@ -38,13 +39,15 @@ func CheckStyle(s *Source) []Finding {
 			continue
 		}
 		if n := s.line(f.End()) - s.line(f.Pos()) + 1; n > maxFunctionLines {
-			out = append(out, s.newFinding(f.Pos(), "extract its steps into functions", "function %s has %d lines, limit is %d", f.Name.Name, n, maxFunctionLines))
+			out = append(out, s.newFinding(f.Pos(), "extract its steps into functions",
+				"function %s has %d lines, limit is %d", f.Name.Name, n, maxFunctionLines))
 		}
 	}
 	for _, g := range s.AST.Comments {
 		for _, c := range g.List {
 			if m := unfinishedMarker.FindString(c.Text); m != "" {
-				out = append(out, s.newFinding(c.Pos(), "finish the work, or explain in docs why it is not done", "comment contains %s", m))
+				out = append(out, s.newFinding(c.Pos(), "finish the work, or explain in docs why it is not done",
+					"comment contains %s", m))
 			}
 		}
 	}
@@ -111,7 +114,8 @@ func CheckPackageComments(sources []*Source) []Finding {
 	var out []Finding
 	for _, dir := range dirs {
 		if !documented[dir] {
-			out = append(out, first[dir].newFinding(first[dir].AST.Package, "add a doc.go with an overview", "package %s has no comment", dir))
+			out = append(out, first[dir].newFinding(first[dir].AST.Package, "add a doc.go with an overview",
+				"package %s has no comment", dir))
 		}
 	}
 	return out

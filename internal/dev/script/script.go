@@ -163,7 +163,8 @@ func Execute(name, src string, run func(Command) string) (refreshed string, fail
 		transcribe("> " + strings.ReplaceAll(commandText, "\n", "\n>   "))
 		got := strings.TrimRight(run(cmd), "\n")
 		if got != want {
-			failures = append(failures, fmt.Sprintf("%s: %s\ngot:\n%s\nwant:\n%s", cmd.Pos, cmd.Verb, cmp.Or(got, noOutput), cmp.Or(want, noOutput)))
+			failures = append(failures, fmt.Sprintf("%s: %s\ngot:\n%s\nwant:\n%s",
+				cmd.Pos, cmd.Verb, cmp.Or(got, noOutput), cmp.Or(want, noOutput)))
 			if Lab && !Rewriting() {
 				break
 			}

@@ -185,7 +185,8 @@ func (p *Pool) probeAll(now time.Duration, e *Effects) {
 // server's round-trip time. If needLeader is true, the server must also have a leader.
 func (p *Pool) findResponsive(now, since time.Duration, except *member, needLeader bool) *member {
 	for _, m := range p.members {
-		if m != except && m.probeRespondedAt.atOrAfter(max(since, now-probeValidity-m.rtt)) && !(needLeader && m.leaderlessSince.set) {
+		if m != except && m.probeRespondedAt.atOrAfter(max(since, now-probeValidity-m.rtt)) &&
+			!(needLeader && m.leaderlessSince.set) {
 			return m
 		}
 	}

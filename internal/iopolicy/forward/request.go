@@ -246,7 +246,8 @@ func (r *Request) dispatch(now time.Duration, e *Effects) {
 			e.Fail = r.cause
 			return
 		}
-		if m = r.pool.findResponsive(now, r.heldAt.at, nil, r.cause == NoLeader); m == nil || slices.Contains(r.tried, m) {
+		if m = r.pool.findResponsive(now, r.heldAt.at, nil, r.cause == NoLeader); m == nil ||
+			slices.Contains(r.tried, m) {
 			r.hold(now, e)
 			return
 		}

@@ -98,7 +98,9 @@ func simulateRequest(o Options, servers []fakeServer) (trace string, pool *Pool,
 func TestRetryAndFailoverPolicy(t *testing.T) {
 	write, read := Options{LeaderWait: 7 * time.Second}, Options{Read: true, LeaderWait: 7 * time.Second}
 	query := Options{Read: true, LeaderWait: 7 * time.Second, Wait: time.Minute}
-	lostSoon, lostLate := fakeServer{outcome: Lost, after: time.Second, leader: 1}, fakeServer{outcome: Lost, after: 9 * time.Second, leader: 1}
+	lostSoon, lostLate := fakeServer{outcome: Lost, after: time.Second, leader: 1}, fakeServer{
+		outcome: Lost, after: 9 * time.Second, leader: 1,
+	}
 	slow, distant := healthy, newlyElected
 	slow.after, distant.rtt = 15*time.Second, 300*ms
 	for _, c := range []struct {
@@ -114,20 +116,25 @@ func TestRetryAndFailoverPolicy(t *testing.T) {
 		{"rejected write skips a dead server", write, []fakeServer{leaderless, dead, healthy}, "1 3: ok at 100ms", "312"},
 		{"write waits for a leader, then fails", write, []fakeServer{leaderless, leaderless, dead}, "1: no leader at 7s", "123"},
 		{"no server reachable", write, []fakeServer{unreachable, unreachable}, "1 2: unreachable at 0s", "12"},
-		{"unreachable server is only probed", Options{Redial: true, LeaderWait: 300 * ms}, []fakeServer{unreachable}, "1: unreachable at 300ms", "1"},
-		{"each redial needs a new probe", Options{Redial: true, LeaderWait: 500 * ms}, []fakeServer{{outcome: NotSent}}, "1 1 1 1: unreachable at 500ms", "1"},
+		{"unreachable server is only probed",
+			Options{Redial: true, LeaderWait: 300 * ms}, []fakeServer{unreachable}, "1: unreachable at 300ms", "1"},
+		{"each redial needs a new probe", Options{Redial: true, LeaderWait: 500 * ms}, []fakeServer{{outcome: NotSent}},
+			"1 1 1 1: unreachable at 500ms", "1"},
 		{"old query waits for a leader", query, []fakeServer{lostLate, leaderless}, "1 2 1 2 1: waits", "12"},
 		{"old query returns to its first server", query, []fakeServer{lostLate, lostLate}, "1 2 1: waits", "12"},
 		{"old query waits for its only server", query, []fakeServer{lostLate}, "1 1 1: waits", "1"},
-		{"expired query gives up", Options{Read: true, Wait: time.Second}, []fakeServer{lostSoon, lostSoon}, "1 2 1 2 1: unknown at 5s", "21"},
+		{"expired query gives up", Options{Read: true, Wait: time.Second}, []fakeServer{lostSoon, lostSoon},
+			"1 2 1 2 1: unknown at 5s", "21"},
 		{"read that breaks every attempt", query, []fakeServer{{outcome: Lost}}, "1 1 1 1 1 1: unknown at 1s", "1"},
 		{"shed write goes elsewhere", write, []fakeServer{{outcome: Shed}, healthy}, "1 2: ok at 100ms", "21"},
 		{"shed query ends soon after its wait", Options{Read: true, Wait: time.Second, LeaderWait: 2 * time.Second},
 			[]fakeServer{{outcome: Shed, after: 3 * time.Second}}, "1: overloaded at 3s", "1"},
-		{"shed write backs off", Options{LeaderWait: 2 * time.Second}, []fakeServer{{outcome: Shed}}, "1 1 1 1 1 1 1 1: overloaded at 2.7s", "1"},
+		{"shed write backs off", Options{LeaderWait: 2 * time.Second}, []fakeServer{{outcome: Shed}},
+			"1 1 1 1 1 1 1 1: overloaded at 2.7s", "1"},
 		{"read abandons a dead server", read, []fakeServer{dead, dead, healthy}, "1 3: ok at 600ms", "321"},
 		{"stale read needs no leader", read, []fakeServer{dead, {outcome: RespondedLeaderless}}, "1 2: ok at 600ms", "21"},
-		{"blocking query abandons a dead server", Options{Read: true, Wait: time.Minute}, []fakeServer{dead, healthy}, "1 2: ok at 3s", "21"},
+		{"blocking query abandons a dead server",
+			Options{Read: true, Wait: time.Minute}, []fakeServer{dead, healthy}, "1 2: ok at 3s", "21"},
 		{"write to a dead leader", write, []fakeServer{dead, newlyElected}, "1: unknown at 900ms", "21"},
 		{"write to a deposed leader", write, []fakeServer{{}, newlyElected}, "1: unknown at 1.1s", "21"},
 		{"round trips extend the grace period", write, []fakeServer{dead, distant}, "1: unknown at 1.5s", "21"},
@@ -136,9 +143,12 @@ func TestRetryAndFailoverPolicy(t *testing.T) {
 		{"slow request is not abandoned", write, []fakeServer{slow, newlyElected}, "1: ok at 15s", "12"},
 		{"sole server is not abandoned", read, []fakeServer{dead}, "1: waits", "1"},
 		{"all servers silent", read, []fakeServer{dead, dead}, "1: waits", "12"},
-		{"timeout adds to the blocking wait", Options{Read: true, Timeout: time.Second, Wait: time.Second}, []fakeServer{dead, dead}, "1: unknown at 2s", "21"},
-		{"caller gives up on a dead server", read, []fakeServer{{outcome: Canceled, after: 500 * ms, silent: true}, dead}, "1: canceled at 500ms", "21"},
-		{"caller gives up on a healthy server", read, []fakeServer{{outcome: Canceled, after: 500 * ms, leader: 1}, healthy}, "1: canceled at 500ms", "12"},
+		{"timeout adds to the blocking wait",
+			Options{Read: true, Timeout: time.Second, Wait: time.Second}, []fakeServer{dead, dead}, "1: unknown at 2s", "21"},
+		{"caller gives up on a dead server",
+			read, []fakeServer{{outcome: Canceled, after: 500 * ms, silent: true}, dead}, "1: canceled at 500ms", "21"},
+		{"caller gives up on a healthy server",
+			read, []fakeServer{{outcome: Canceled, after: 500 * ms, leader: 1}, healthy}, "1: canceled at 500ms", "12"},
 	} {
 		if trace, pool, _ := simulateRequest(c.options, c.servers); trace != c.trace || poolOrder(pool) != c.order {
 			t.Errorf("%s: got trace %q, order %s; want %q, %s", c.name, trace, poolOrder(pool), c.trace, c.order)

@@ -83,7 +83,9 @@ func Backoff(previous, longest time.Duration) time.Duration {
 // other. The addresses of failed members are omitted, because gossip retries them by
 // itself. An address in aliases is also omitted: it has already led to a member that is
 // known under another address.
-func UnjoinedAddrs(members []swim.Member, addrs []netip.AddrPort, aliases map[netip.AddrPort]bool) (missing []netip.AddrPort) {
+func UnjoinedAddrs(
+	members []swim.Member, addrs []netip.AddrPort, aliases map[netip.AddrPort]bool,
+) (missing []netip.AddrPort) {
 	gone := map[netip.AddrPort]bool{} // whether all members at the address have left
 	for _, m := range members {
 		allGone, known := gone[m.Addr]
@@ -112,7 +114,9 @@ func AddrsToPersist(members []swim.Member, self string) (addrs []netip.AddrPort)
 		}
 	}
 	for _, group := range [][]swim.Member{servers, clients} {
-		slices.SortFunc(group, func(a, b swim.Member) int { return cmp.Compare(pairHash(self, a.Name), pairHash(self, b.Name)) })
+		slices.SortFunc(group, func(a, b swim.Member) int {
+			return cmp.Compare(pairHash(self, a.Name), pairHash(self, b.Name))
+		})
 		for _, m := range group[:min(len(group), maxPersistedMembers-len(addrs))] {
 			addrs = append(addrs, m.Addr)
 		}

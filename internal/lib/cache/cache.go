@@ -89,7 +89,9 @@ type entry[K comparable, V any] struct {
 
 // New returns an empty cache whose watches run until ctx is canceled. jitter returns a
 // random duration that is less than its argument.
-func New[K comparable, V any](ctx context.Context, limits Limits, jitter func(time.Duration) time.Duration) *Cache[K, V] {
+func New[K comparable, V any](
+	ctx context.Context, limits Limits, jitter func(time.Duration) time.Duration,
+) *Cache[K, V] {
 	return &Cache[K, V]{ctx: ctx, limits: limits, jitter: jitter,
 		entries: map[K]*entry[K, V]{}, groups: map[int]*group{}, datacenters: map[string]*datacenter{}}
 }

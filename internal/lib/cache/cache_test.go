@@ -37,7 +37,8 @@ func TestOlderResultNeverReplacesNewer(t *testing.T) {
 			c, start := New[int, string](t.Context(), Limits{Entries: 1}, noJitter), time.Now()
 			c.Put(0, Result[string]{Value: "cached", Index: test.cachedIndex}, start, nil)
 			time.Sleep(5 * s)
-			item, outdated := c.Put(0, Result[string]{Value: "new", Index: test.index, Staleness: test.staleness}, start.Add(test.sent), nil)
+			item, outdated := c.Put(0, Result[string]{Value: "new", Index: test.index, Staleness: test.staleness},
+				start.Add(test.sent), nil)
 			if outdated != test.outdated || (item.Value == "cached") != outdated {
 				t.Errorf("%s: Put() = %q, %v; want outdated = %v", test.name, item.Value, outdated, test.outdated)
 			}

@@ -161,7 +161,9 @@ func acquire(ctx context.Context, slots chan struct{}) bool {
 
 // fetch reads e's result once and records the outcome. It returns the index for the
 // next blocking query, or 0 after a failure.
-func (c *Cache[K, V]) fetch(ctx context.Context, e *entry[K, V], w *Watch[V], index uint64, timeout time.Duration) (next uint64) {
+func (c *Cache[K, V]) fetch(
+	ctx context.Context, e *entry[K, V], w *Watch[V], index uint64, timeout time.Duration,
+) (next uint64) {
 	sent := time.Now()
 	fetchCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

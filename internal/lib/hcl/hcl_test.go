@@ -120,7 +120,8 @@ func checkOffsets(t *testing.T, v *Value, size int) {
 }
 
 func BenchmarkParse(b *testing.B) {
-	text := []byte(strings.Repeat("services {\n  name = \"web\"\n  port = 80\n  check {\n    http = \"http://localhost/\"\n    interval = \"10s\"\n  }\n}\n", 1000))
+	text := []byte(strings.Repeat("services {\n  name = \"web\"\n  port = 80\n  check {\n    http = \"http://localhost/\"\n    interval = \"10s\"\n  }\n}\n",
+		1000))
 	b.SetBytes(int64(len(text)))
 	for b.Loop() {
 		if _, err := Parse(text); err != nil {

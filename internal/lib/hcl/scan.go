@@ -191,7 +191,8 @@ func (s *scanner) scanHeredoc() (string, error) {
 	for pos := len(s.text) - len(rest); pos < len(s.text); {
 		line, _, _ := strings.Cut(s.text[pos:], "\n")
 		trimmed := strings.TrimSuffix(line, "\r")
-		if indent, ok := strings.CutSuffix(strings.TrimRight(trimmed, " \t"), delimiter); ok && strings.Trim(indent, " \t") == "" {
+		if indent, ok := strings.CutSuffix(strings.TrimRight(trimmed, " \t"), delimiter); ok &&
+			strings.Trim(indent, " \t") == "" {
 			s.pos = pos + len(line)
 			if indented {
 				unindent(lines, indent)

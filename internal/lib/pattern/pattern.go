@@ -58,7 +58,8 @@ func parseCost(expr string) Budget {
 	ranges := len(expr) - utf8.RuneCountInString(expr) // at least the number of non-ASCII characters
 	for i := range len(expr) - 1 {
 		// With case folding, a range that ends beyond ASCII is as large as a class.
-		if expr[i] == '-' && (expr[i+1] >= utf8.RuneSelf || strings.HasPrefix(expr[i+1:], `\x{`)) && strings.Contains(expr[:i], "(?") {
+		if expr[i] == '-' && (expr[i+1] >= utf8.RuneSelf || strings.HasPrefix(expr[i+1:], `\x{`)) &&
+			strings.Contains(expr[:i], "(?") {
 			classes++
 		}
 	}

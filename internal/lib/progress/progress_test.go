@@ -60,7 +60,8 @@ func TestMinimumRatesOnConnection(t *testing.T) {
 				go io.Copy(peer, &pacedReader{size, test.rate})
 				_, err = io.CopyN(io.Discard, NewReader(c), size)
 			}
-			if took := time.Since(start); test.succeeds != (err == nil) || err != nil && (took != Timeout || !errors.Is(err, os.ErrDeadlineExceeded)) {
+			if took := time.Since(start); test.succeeds != (err == nil) ||
+				err != nil && (took != Timeout || !errors.Is(err, os.ErrDeadlineExceeded)) {
 				t.Errorf("%+v: got %v after %v", test, err, took)
 			}
 		})
@@ -207,10 +208,11 @@ func TestHalfClosedConnection(t *testing.T) {
 		{"slow request", get, work(1, 59*time.Second), "ok", time.Minute},
 		{"slow response", get, work(3, 59*time.Second), "okokok", 3 * time.Minute},
 		{"pipelined requests", get + get, work(1, time.Second), "ok", 3 * time.Second},
-		{"upload", "PUT / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", func(w http.ResponseWriter, r *http.Request) {
-			io.Copy(io.Discard, r.Body)
-			work(1, 10*time.Minute)(w, r)
-		}, "ok", 11 * time.Minute},
+		{"upload", "PUT / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
+			func(w http.ResponseWriter, r *http.Request) {
+				io.Copy(io.Discard, r.Body)
+				work(1, 10*time.Minute)(w, r)
+			}, "ok", 11 * time.Minute},
 		{"abandoned request", get, work(1, 24*time.Hour), "", 91 * time.Second},
 		{"stream", get, func(w http.ResponseWriter, r *http.Request) {
 			ctx, _ := Stream(w, r)
@@ -228,7 +230,8 @@ func TestHalfClosedConnection(t *testing.T) {
 				c.(interface{ CloseWrite() error }).CloseWrite()
 				start := time.Now()
 				b, _ := io.ReadAll(c)
-				if took := time.Since(start); !strings.HasSuffix(string(b), test.want) || test.want == "" && len(b) > 0 || took > test.within {
+				if took := time.Since(start); !strings.HasSuffix(string(b), test.want) ||
+					test.want == "" && len(b) > 0 || took > test.within {
 					t.Errorf("got %q after %v, want %q within %v", b, took, test.want, test.within)
 				}
 			})

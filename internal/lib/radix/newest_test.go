@@ -72,7 +72,8 @@ func TestNewestVisitsFewNodes(t *testing.T) {
 			visited := 0
 			got := tree.Newest(prefix, 0, func(timestamp uint64) uint64 { visited++; return timestamp })
 			if visited > 1 || newestKey != "" && got != uint64(len(keys)) {
-				t.Errorf("%s: Newest(%q) = %d after visiting %d values, want the latest timestamp after at most 1", name, prefix, got, visited)
+				t.Errorf("%s: Newest(%q) = %d after visiting %d values, want the latest timestamp after at most 1",
+					name, prefix, got, visited)
 			}
 		}
 	}

@@ -59,7 +59,8 @@ func (t Tree[V]) checkTimestamps(tb testing.TB) {
 	visit = func(n *node[V]) {
 		for _, c := range n.children {
 			if c.node.owner.timestamp > n.owner.timestamp {
-				tb.Fatalf("node %q with timestamp %d is older than its child %q with timestamp %d", n.prefix, n.owner.timestamp, c.node.prefix, c.node.owner.timestamp)
+				tb.Fatalf("node %q with timestamp %d is older than its child %q with timestamp %d",
+					n.prefix, n.owner.timestamp, c.node.prefix, c.node.owner.timestamp)
 			}
 			visit(c.node)
 		}

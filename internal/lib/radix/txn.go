@@ -42,7 +42,9 @@ func (*noCopy) Unlock() {}
 // initChanges allocates t.changes before the first change.
 func (t *Txn[V]) initChanges() {
 	if t.changes == nil {
-		t.changes = &changes[V]{base: t.next, owner: &owner{timestamp: noTimestamp}, replacedNodes: make([]*node[V], 0, typicalDepth)}
+		t.changes = &changes[V]{
+			base: t.next, owner: &owner{timestamp: noTimestamp}, replacedNodes: make([]*node[V], 0, typicalDepth),
+		}
 	}
 }
 

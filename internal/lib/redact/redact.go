@@ -26,14 +26,18 @@ var (
 
 	// In each of these patterns, the first matching group is the secret. An alternative
 	// without a group is an exception that is not redacted.
-	userInfo           = regexp.MustCompile(`://([^\s"/?#]+)@|://([^\s"/:\[]*:\d*[^\s"/\d?][^\s"]*)@`)
-	loginWithoutScheme = regexp.MustCompile(`(?:^|[\s"=(\[])(?:_?service\w*:\S*|[\w.-]*:([^\s"/*][^\s"\]]*)@[\w\[])`) // but not a check ID such as service:web@1
-	queryParam         = regexp.MustCompile(`(?i)[?&](?:amp;)?(?:[\w.%-]*(?:` + secretWords + `|auth)|key|sig|code)=((?:[^\s"&#<\\]*[^\s"&#<\\:,])?)`)
-	assignment         = regexp.MustCompile(`(?i)(?:` + secretWords + `)(?:(?:\\?":| ?=) ?(?:\\"(.*?)\\"|"((?:[^"\\]|\\.)+)"|'([^']+)')|=\$[({]|=([^\s"'&<\\]*[^\s"'&<\\:,;]))`)
-	header             = regexp.MustCompile(`(?i)authorization: ACL not found|(?:authorization: *(?:\w+ +)?|\bx-[\w-]*(?:token|key): *)([\w.~+/=*-]{3,})`)
-	privateKey         = regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----(.+?)(?:-----END|$)`)
-	jwt                = regexp.MustCompile(`(eyJ[\w-]{8,}\.[\w-]+\.[\w-]*)`)
-	gossipKey          = regexp.MustCompile(`(?:^|[^\w+/])([A-Za-z0-9+/]{22}==|[A-Za-z0-9+/]{43}=)`)
+	userInfo = regexp.MustCompile(`://([^\s"/?#]+)@|://([^\s"/:\[]*:\d*[^\s"/\d?][^\s"]*)@`)
+	// but not a check ID such as service:web@1
+	loginWithoutScheme = regexp.MustCompile(`(?:^|[\s"=(\[])(?:_?service\w*:\S*|[\w.-]*:([^\s"/*][^\s"\]]*)@[\w\[])`)
+	queryParam         = regexp.MustCompile(`(?i)[?&](?:amp;)?(?:[\w.%-]*(?:` + secretWords +
+		`|auth)|key|sig|code)=((?:[^\s"&#<\\]*[^\s"&#<\\:,])?)`)
+	assignment = regexp.MustCompile(`(?i)(?:` + secretWords +
+		`)(?:(?:\\?":| ?=) ?(?:\\"(.*?)\\"|"((?:[^"\\]|\\.)+)"|'([^']+)')|=\$[({]|=([^\s"'&<\\]*[^\s"'&<\\:,;]))`)
+	header = regexp.MustCompile(
+		`(?i)authorization: ACL not found|(?:authorization: *(?:\w+ +)?|\bx-[\w-]*(?:token|key): *)([\w.~+/=*-]{3,})`)
+	privateKey = regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----(.+?)(?:-----END|$)`)
+	jwt        = regexp.MustCompile(`(eyJ[\w-]{8,}\.[\w-]+\.[\w-]*)`)
+	gossipKey  = regexp.MustCompile(`(?:^|[^\w+/])([A-Za-z0-9+/]{22}==|[A-Za-z0-9+/]{43}=)`)
 
 	randomWord = regexp.MustCompile(`(?i)[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[a-z0-9+/]{16,}=*`)
 )

@@ -43,7 +43,8 @@ func TestTextKeepsOrdinaryMessages(t *testing.T) {
 			t.Errorf("Text(%s) = %s, want it unchanged", s, got)
 		}
 	}
-	if got := Strict("found " + sampleUUID + " in deregister_critical_service_after"); got != "found *** in deregister_critical_service_after" {
+	if got := Strict("found " + sampleUUID +
+		" in deregister_critical_service_after"); got != "found *** in deregister_critical_service_after" {
 		t.Errorf("Strict: got %s", got)
 	}
 }
@@ -67,7 +68,8 @@ func TestHandlerRedactsWholeRecord(t *testing.T) {
 	u, _ := url.Parse(address)
 	var b bytes.Buffer
 	log := slog.New(Handler(slog.NewJSONHandler(&b, nil))).With("a", address).WithGroup("g")
-	log.Info(address, "error", errors.New(address), slog.Group("h", "url", u, "list", []string{address}), "ports", []int{80}, "node", sampleUUID)
+	log.Info(address, "error", errors.New(address), slog.Group("h", "url", u, "list", []string{address}),
+		"ports", []int{80}, "node", sampleUUID)
 	if got := b.String(); strings.Contains(got, "sesame") || !strings.Contains(got, `"ports":[80],"node":"`+sampleUUID) {
 		t.Error(got)
 	}

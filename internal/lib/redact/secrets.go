@@ -26,7 +26,8 @@ func (s *Secrets) Add(value string) {
 		return
 	}
 	quoted, _ := json.Marshal(value) // a string always encodes
-	s.values = append(s.values, value, url.QueryEscape(value), url.PathEscape(value), html.EscapeString(value), string(quoted[1:len(quoted)-1]))
+	s.values = append(s.values, value, url.QueryEscape(value), url.PathEscape(value),
+		html.EscapeString(value), string(quoted[1:len(quoted)-1]))
 }
 
 // AddURL adds a URL's user info and any query parameters whose name or value suggests a
@@ -71,9 +72,11 @@ func (s *Secrets) AddHeader(h map[string][]string) {
 				continue
 			}
 			s.addData(v)
-			if scheme, credential, ok := strings.Cut(v, " "); ok && strings.HasSuffix(strings.ToLower(name), "authorization") {
+			if scheme, credential, ok := strings.Cut(v, " "); ok &&
+				strings.HasSuffix(strings.ToLower(name), "authorization") {
 				s.Add(credential)
-				if login, err := base64.StdEncoding.DecodeString(credential); err == nil && strings.EqualFold(scheme, "Basic") {
+				if login, err := base64.StdEncoding.DecodeString(credential); err == nil &&
+					strings.EqualFold(scheme, "Basic") {
 					_, password, _ := strings.Cut(string(login), ":")
 					s.Add(password)
 				}
@@ -93,7 +96,9 @@ func (s *Secrets) AddBody(body string) {
 func (s *Secrets) addData(data string) {
 	s.Add(data)
 	s.addPatternMatches(data)
-	for word := range strings.FieldsFuncSeq(data, func(r rune) bool { return strings.ContainsRune(" \t\r\n\"'&=;,:<>{}[]", r) }) {
+	for word := range strings.FieldsFuncSeq(data, func(r rune) bool {
+		return strings.ContainsRune(" \t\r\n\"'&=;,:<>{}[]", r)
+	}) {
 		if LooksSecret(word) {
 			s.Add(word)
 		}

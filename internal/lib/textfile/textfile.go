@@ -86,7 +86,8 @@ func decode(b []byte) ([]byte, error) {
 	for pos := 0; pos < len(b); {
 		r, size := utf8.DecodeRune(b[pos:])
 		if r == utf8.RuneError && size == 1 {
-			line, column := 1+bytes.Count(b[:pos], []byte("\n")), 1+utf8.RuneCount(b[bytes.LastIndexByte(b[:pos], '\n')+1:pos])
+			line, column := 1+bytes.Count(b[:pos], []byte("\n")), 1+
+				utf8.RuneCount(b[bytes.LastIndexByte(b[:pos], '\n')+1:pos])
 			return nil, fmt.Errorf("line %d is not UTF-8 at column %d: save the file as UTF-8", line, column)
 		}
 		pos += size

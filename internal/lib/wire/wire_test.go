@@ -17,7 +17,8 @@ func TestRoundTrip(t *testing.T) {
 	b = AppendString(b, "hello")
 	b = AppendBytes(b, []byte{1, 2})
 	r := NewReader(b)
-	if u, v, t1, s, y := r.Uvarint(), r.Varint(), r.Bool(), r.String(5), r.Bytes(2); u != 1<<63 || v != -5 || !t1 || s != "hello" || !bytes.Equal(y, []byte{1, 2}) {
+	if u, v, t1, s, y := r.Uvarint(), r.Varint(), r.Bool(), r.String(5), r.Bytes(2); u != 1<<63 || v != -5 || !t1 ||
+		s != "hello" || !bytes.Equal(y, []byte{1, 2}) {
 		t.Fatal(u, v, t1, s, y)
 	}
 	if err := r.Close(); err != nil {
@@ -111,7 +112,8 @@ func TestDeclaredLengthDoesNotAllocate(t *testing.T) {
 		_, err := ReadFrame(bytes.NewReader(b), nil, limit)
 		runtime.ReadMemStats(&after)
 		if allocated := after.TotalAlloc - before.TotalAlloc; err != io.ErrUnexpectedEOF || allocated > uint64(4*sent+4*initialAlloc) {
-			t.Errorf("after %d bytes: allocated %d bytes, error %v; want a proportional allocation and ErrUnexpectedEOF", sent, allocated, err)
+			t.Errorf("after %d bytes: allocated %d bytes, error %v; want a proportional allocation and ErrUnexpectedEOF",
+				sent, allocated, err)
 		}
 	}
 }

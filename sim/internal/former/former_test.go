@@ -70,8 +70,9 @@ func TestLine(t *testing.T) {
 		"swim: n2 failed at incarnation 3, reported by n1": "swim: n2 failed at incarnation 3, says n1",
 		"cluster: n4 has caught up; promoting it to voter": "cluster: n4 has caught up and votes",
 
-		"cluster: n4 is no longer a server; removing it from the configuration":     "cluster: n4 is no server any more and is taken out",
-		"disk: f at offset 9: discarded a torn write (record header is incomplete)": "disk: f at offset 9: cut off an unfinished write (header of a record is not finished)",
+		"cluster: n4 is no longer a server; removing it from the configuration": "cluster: n4 is no server any more and is taken out",
+		"disk: f at offset 9: discarded a torn write (record header is incomplete)": "" +
+			"disk: f at offset 9: cut off an unfinished write (header of a record is not finished)",
 	} {
 		if got := Line(current); got != want {
 			t.Errorf("Line(%q) = %q, want %q", current, got, want)

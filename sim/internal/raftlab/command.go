@@ -80,7 +80,8 @@ func (c *command) printViolation(v *story.Violation) {
 		fmt.Fprintf(c.out, "\nFAILED at %.6fs. %s\nfound: %s\n", v.At.Seconds(), v.Says, v.Detail)
 		return
 	}
-	fmt.Fprintf(c.out, "\nFAILED %s (%s): violated at %.6fs\n    %s\nfound: %s\n", v.Rule, v.Section, v.At.Seconds(), v.Says, v.Detail)
+	fmt.Fprintf(c.out, "\nFAILED %s (%s): violated at %.6fs\n    %s\nfound: %s\n",
+		v.Rule, v.Section, v.At.Seconds(), v.Says, v.Detail)
 }
 
 // playFile plays a scenario file and prints its trace.
@@ -94,7 +95,9 @@ func (c *command) playFile(file string) error {
 		return err
 	}
 	c.replay = fmt.Sprintf("%s %s -seed %d", c.name, quote(file), c.seed)
-	result, err := smallsim.Run(s, smallsim.Options{New: c.newNode, Seed: c.seed, Out: c.out, Verbose: c.verbose, Record: c.html != "" || c.svg != ""})
+	result, err := smallsim.Run(s, smallsim.Options{
+		New: c.newNode, Seed: c.seed, Out: c.out, Verbose: c.verbose, Record: c.html != "" || c.svg != "",
+	})
 	if err == nil {
 		err = c.draw(s, result)
 	}

@@ -15,7 +15,8 @@ func TestSmallPlaysAndDrawsAFile(t *testing.T) {
 	write(t, "ok.txt", "servers 3\nput a 1\n")
 	write(t, "bad.txt", "servers 3\nexpect leader within 1ms\n")
 	var out strings.Builder
-	if err := Small(&out, strings.Fields("-seed 2 ok.txt -svg a.svg -html a.html")); err != nil || !strings.Contains(out.String(), "ok at index 1") {
+	if err := Small(&out, strings.Fields("-seed 2 ok.txt -svg a.svg -html a.html")); err != nil ||
+		!strings.Contains(out.String(), "ok at index 1") {
 		t.Fatalf("%v:\n%s", err, &out)
 	}
 	if !strings.Contains(read(t, "a.svg"), "RequestVote") || !strings.Contains(read(t, "a.html"), "ok.txt, seed 2") {
@@ -97,7 +98,8 @@ func TestNondeterministicCodeIsPointedOut(t *testing.T) {
 		}
 		return smallraft.New(id, size, host)
 	}}
-	if err := j.Run(nil); !errors.Is(err, ErrFailed) || !strings.Contains(out.String(), "only once") || !strings.Contains(out.String(), "not deterministic") {
+	if err := j.Run(nil); !errors.Is(err, ErrFailed) || !strings.Contains(out.String(), "only once") ||
+		!strings.Contains(out.String(), "not deterministic") {
 		t.Errorf("%v:\n%s", err, &out)
 	}
 }

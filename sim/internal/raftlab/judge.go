@@ -44,12 +44,15 @@ func (j Judge) Run(args []string) error {
 		if forStages := f.Name == "seeds" || f.Name == "stage"; forStages && file != "" {
 			err = fmt.Errorf("%s: -%s does not apply to a scenario file", c.name, f.Name)
 		} else if !forStages && file == "" {
-			err = fmt.Errorf("%s: -%s needs a scenario file, such as %s", c.name, f.Name, filepath.Join(j.Dir, "failure.txt"))
+			err = fmt.Errorf("%s: -%s needs a scenario file, such as %s",
+				c.name, f.Name, filepath.Join(j.Dir, "failure.txt"))
 		}
 	})
 	stages := []stage{elections, replication, persistence}
 	if *only != "" {
-		stages = slices.DeleteFunc(stages, func(s stage) bool { return *only != s.String() && *only != strconv.Itoa(int(s)+1) })
+		stages = slices.DeleteFunc(stages, func(s stage) bool {
+			return *only != s.String() && *only != strconv.Itoa(int(s)+1)
+		})
 	}
 	switch {
 	case err != nil:
@@ -108,7 +111,8 @@ func (c *command) report(r run, v *story.Violation, dir string) error {
 	if err := errors.Join(os.WriteFile(file, []byte(r.scenario.Text), 0o644), c.draw(r.scenario, result)); err != nil {
 		return fmt.Errorf("%s: %w", c.name, err)
 	}
-	fmt.Fprintf(c.out, "\nThe scenario, shrunk from %d steps to %d (\"sim steps\" explains them):\n\n", steps, len(r.scenario.Steps))
+	fmt.Fprintf(c.out, "\nThe scenario, shrunk from %d steps to %d (\"sim steps\" explains them):\n\n",
+		steps, len(r.scenario.Steps))
 	c.printScenario(r.scenario.Text)
 	fmt.Fprintf(c.out, "\nThis version fails with seed %d:\n\n%s", r.seed, abridge(trace.String()))
 	c.printViolation(cmp.Or(result.Violation, v))
@@ -116,7 +120,8 @@ func (c *command) report(r run, v *story.Violation, dir string) error {
 		fmt.Fprintln(c.out, "\nThe run above did not fail again, so your code is not deterministic. Avoid package\n"+
 			"time's clock, math/rand, goroutines, global variables and loops over maps.")
 	}
-	fmt.Fprintf(c.out, "\nPicture: %s (or %s)\nReplay:  %s   (add -v for every message)\n", c.html, filepath.Base(c.svg), c.replay)
+	fmt.Fprintf(c.out, "\nPicture: %s (or %s)\nReplay:  %s   (add -v for every message)\n",
+		c.html, filepath.Base(c.svg), c.replay)
 	return ErrFailed
 }
 

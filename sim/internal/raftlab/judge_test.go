@@ -33,7 +33,8 @@ func write(t *testing.T, file, text string) {
 func TestSmallRaftPassesAllStages(t *testing.T) {
 	var out strings.Builder
 	j := Judge{Out: &out, Dir: t.TempDir(), New: smallraft.New}
-	if err := j.Run([]string{"-seeds", testdepth.Pick("20", "200", "1000")}); err != nil || !strings.Contains(out.String(), "passes all three stages") {
+	if err := j.Run([]string{"-seeds", testdepth.Pick("20", "200", "1000")}); err != nil ||
+		!strings.Contains(out.String(), "passes all three stages") {
 		t.Fatalf("%v:\n%s", err, &out)
 	}
 }
@@ -99,7 +100,8 @@ func buildSolutions(t *testing.T, solutions []solution) string {
 		imports += fmt.Sprintf("import s%d \"praetor/sim/solutions/%s\"\n", i, s.name)
 		cases += fmt.Sprintf("case %q: raftlab.Main(s%d.New)\n", s.name, i)
 	}
-	write(t, filepath.Join(dir, "go.mod"), fmt.Sprintf("module praetor/sim/solutions\ngo 1.26\nrequire praetor v0.0.0\nreplace praetor => %q\n", root))
+	write(t, filepath.Join(dir, "go.mod"),
+		fmt.Sprintf("module praetor/sim/solutions\ngo 1.26\nrequire praetor v0.0.0\nreplace praetor => %q\n", root))
 	write(t, filepath.Join(dir, "main.go"), fmt.Sprintf(`package main
 		import ("os"; "praetor/sim/internal/raftlab")
 		%s

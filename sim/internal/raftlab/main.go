@@ -26,7 +26,9 @@ func Main(newNode func(id, size int, host smallraft.Host) smallraft.Node) {
 	debug.SetMaxStack(32 << 20) // so that endless recursion ends quickly
 	watchdog := time.AfterFunc(stuckAfter, reportStuck)
 	watchdog.Stop() // a scenario file may run for any time, for example in a debugger
-	j := Judge{Out: os.Stdout, Dir: os.Getenv(DirVariable), New: newNode, OnStart: func() { watchdog.Reset(stuckAfter) }}
+	j := Judge{
+		Out: os.Stdout, Dir: os.Getenv(DirVariable), New: newNode, OnStart: func() { watchdog.Reset(stuckAfter) },
+	}
 	if err := j.Run(os.Args[1:]); err != nil {
 		if !errors.Is(err, ErrFailed) {
 			fmt.Fprintln(os.Stderr, err)

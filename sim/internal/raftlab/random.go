@@ -68,7 +68,8 @@ func (s stage) randomScenario(seed int) *scenario.Scenario {
 		for s >= replication && g.IntN(2) == 0 {
 			g.line("%s", g.request(pick(g, "leader", g.target())))
 		}
-		g.line("wait %v", kernel.Uniform(g.Rand, time.Millisecond, pick(g, 5*time.Millisecond, pace, pace, pace)).Round(time.Millisecond))
+		g.line("wait %v", kernel.Uniform(g.Rand, time.Millisecond, pick(g, 5*time.Millisecond, pace, pace, pace)).
+			Round(time.Millisecond))
 	}
 	g.line("recover all")
 	g.line("expect leader within 60s")

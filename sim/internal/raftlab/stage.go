@@ -99,9 +99,10 @@ func (s stage) tests(randomRuns int) (list []test) {
 		list = append(list, test{sc.Name, runs(1, firstSeeds, func(int) *scenario.Scenario { return sc })})
 	}
 	return append(list,
-		test{fmt.Sprintf("each of these with %d more seeds", moreSeeds), runs(firstSeeds+1, moreSeeds*len(scenarios), func(seed int) *scenario.Scenario {
-			return scenarios[seed%len(scenarios)]
-		})},
+		test{fmt.Sprintf("each of these with %d more seeds", moreSeeds),
+			runs(firstSeeds+1, moreSeeds*len(scenarios), func(seed int) *scenario.Scenario {
+				return scenarios[seed%len(scenarios)]
+			})},
 		test{fmt.Sprintf("random faults, seeds 1 to %d", randomRuns), runs(1, randomRuns, s.randomScenario)})
 }
 

@@ -22,7 +22,9 @@ func sample() *nested {
 func TestCloneSharesNoMemory(t *testing.T) {
 	original := sample()
 	c := clone(original)
-	for _, list := range [][]int{original.list, original.table["a"], original.pointer.list, original.boxed.(nested).list, original.array[0]} {
+	for _, list := range [][]int{
+		original.list, original.table["a"], original.pointer.list, original.boxed.(nested).list, original.array[0],
+	} {
 		list[0] = 0
 	}
 	original.table["b"] = nil

@@ -71,17 +71,20 @@ func (w *world) checkApply(s *server, n int, command string, r *request) {
 	if n <= len(w.checker.applied) {
 		if first := w.checker.applied[n-1]; first.command != command {
 			b.Hosts = append(b.Hosts, first.by.id-1)
-			b.Detail = fmt.Sprintf("%s applies %q as command %d, but %s applied %q", s.name, command, n, first.by.name, first.command)
+			b.Detail = fmt.Sprintf("%s applies %q as command %d, but %s applied %q",
+				s.name, command, n, first.by.name, first.command)
 			w.violate(stateMachineSafety, b)
 		}
 		return
 	}
 	w.checker.applied = append(w.checker.applied, application{command, s})
 	if r == nil {
-		b.Detail = fmt.Sprintf("%s applies %q, which no client proposed; do not apply placeholders or no-ops", s.name, command)
+		b.Detail = fmt.Sprintf("%s applies %q, which no client proposed; do not apply placeholders or no-ops",
+			s.name, command)
 		w.violate(validity, b)
 	} else if r.applied++; r.applied > r.accepted {
-		b.Detail = fmt.Sprintf("%s applies %q again, or although Propose returned false (accepted: %d, applied: %d)", s.name, command, r.accepted, r.applied)
+		b.Detail = fmt.Sprintf("%s applies %q again, or although Propose returned false (accepted: %d, applied: %d)",
+			s.name, command, r.accepted, r.applied)
 		w.violate(validity, b)
 	}
 }

@@ -63,7 +63,9 @@ type process struct {
 func (w *world) addServers(n int) {
 	for id := 1; id <= n; id++ {
 		name := fmt.Sprint("n", id)
-		w.servers = append(w.servers, &server{world: w, id: id, name: name, rand: kernel.Stream(w.Seed, name), clock: clock{speed: 1}})
+		w.servers = append(w.servers, &server{
+			world: w, id: id, name: name, rand: kernel.Stream(w.Seed, name), clock: clock{speed: 1},
+		})
 	}
 	w.initNetwork()
 	w.initTrace()

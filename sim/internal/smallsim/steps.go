@@ -136,7 +136,8 @@ func (st step) validate() error {
 
 func validateTrigger(t *scenario.Trigger) error {
 	events := []scenario.Kind{scenario.Starts, scenario.Crashes, scenario.Leads, scenario.Applies}
-	if c := t.Conditions; len(c) != 1 || !slices.Contains(events, c[0].Kind) || c[0].Min > 0 || t.Step.Verb == "servers" {
+	if c := t.Conditions; len(c) != 1 || !slices.Contains(events, c[0].Kind) ||
+		c[0].Min > 0 || t.Step.Verb == "servers" {
 		return errors.New("a trigger here has one condition: HOST|any starts|crashes|leads|applies [#N]")
 	}
 	return step{Step: t.Step}.validate()

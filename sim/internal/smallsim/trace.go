@@ -62,7 +62,10 @@ func (w *world) record(e story.Event) story.Event {
 	if e.Host != story.World {
 		l := &w.trace.logs[e.Host]
 		if p := w.servers[e.Host].proc; p != nil {
-			e.State = story.State{Up: true, Role: story.Role(p.role), Term: uint64(p.term), Commit: uint64(l.commit), Last: uint64(len(l.traced))}
+			e.State = story.State{
+				Up: true, Role: story.Role(p.role), Term: uint64(p.term), Commit: uint64(l.commit),
+				Last: uint64(len(l.traced)),
+			}
 		}
 	}
 	r.Events = append(r.Events, e)
@@ -127,7 +130,9 @@ func (w *world) traceStart(s *server) {
 }
 
 func (w *world) traceLink(from, to *server, blocked bool) {
-	e := story.Event{Host: from.id - 1, Peer: to.id - 1, Kind: story.Heal, Text: "the link to " + to.name + " is healed"}
+	e := story.Event{
+		Host: from.id - 1, Peer: to.id - 1, Kind: story.Heal, Text: "the link to " + to.name + " is healed",
+	}
 	if blocked {
 		e.Kind, e.Text = story.Cut, "the link to "+to.name+" is cut"
 	}
@@ -164,15 +169,20 @@ func (w *world) traceReceive(sent story.Event) {
 	if w.Verbose {
 		w.print(w.servers[sent.Peer].name, "receives from %s: %s", w.servers[sent.Host].name, sent.Text)
 	}
-	e := story.Event{Cause: sent.ID, Host: sent.Peer, Peer: sent.Host, Kind: story.Receive, Text: sent.Text, About: sent.About}
+	e := story.Event{
+		Cause: sent.ID, Host: sent.Peer, Peer: sent.Host, Kind: story.Receive, Text: sent.Text, About: sent.About,
+	}
 	w.trace.cause = w.record(e).ID
 }
 
 func (w *world) traceDrop(sent story.Event, reason string) {
 	if w.Verbose {
-		w.print(w.servers[sent.Host].name, "message to %s is lost (%s): %s", w.servers[sent.Peer].name, reason, sent.Text)
+		w.print(w.servers[sent.Host].name, "message to %s is lost (%s): %s",
+			w.servers[sent.Peer].name, reason, sent.Text)
 	}
-	w.record(story.Event{Cause: sent.ID, Host: sent.Host, Peer: sent.Peer, Kind: story.Drop, Text: reason, About: sent.About})
+	w.record(story.Event{
+		Cause: sent.ID, Host: sent.Host, Peer: sent.Peer, Kind: story.Drop, Text: reason, About: sent.About,
+	})
 }
 
 func (w *world) traceSave(s *server, state any) {
@@ -218,7 +228,9 @@ func (w *world) traceResponse(r *request, outcome, response string) {
 		text = r.text + " via " + r.via.name + ": " + response
 	}
 	if r.requestID != 0 {
-		w.record(eventOn(r.via, story.Response, story.About{Key: r.op.Key, Asked: r.requestID, Last: r.op.Index, Failed: outcome != "ok"}, text))
+		w.record(eventOn(r.via, story.Response, story.About{
+			Key: r.op.Key, Asked: r.requestID, Last: r.op.Index, Failed: outcome != "ok",
+		}, text))
 	}
 	if !r.quiet || w.Verbose {
 		w.print("client", "%s", text)
@@ -275,12 +287,14 @@ func (w *world) printSummary() {
 			line = fmt.Sprintf("%s  %s in term %d", s.name, s.proc.role, s.proc.term)
 		}
 		if l := w.trace.logs[i]; l.known && len(l.terms) > 0 {
-			line = fmt.Sprintf("%-25s  log %s|%s", line, formatTerms(l.terms[:l.commit]), formatTerms(l.terms[l.commit:]))
+			line = fmt.Sprintf("%-25s  log %s|%s",
+				line, formatTerms(l.terms[:l.commit]), formatTerms(l.terms[l.commit:]))
 		}
 		fmt.Fprintln(w.Out, line)
 	}
 	t := &w.trace
-	fmt.Fprintf(w.Out, "%d messages (%d bytes), %d saves (%d bytes), %d commands applied\n", t.messages, t.sentBytes, t.saves, t.savedBytes, t.applies)
+	fmt.Fprintf(w.Out, "%d messages (%d bytes), %d saves (%d bytes), %d commands applied\n",
+		t.messages, t.sentBytes, t.saves, t.savedBytes, t.applies)
 }
 
 // formatTerms lists the terms of entries. It abbreviates a long run, as in "2x40".

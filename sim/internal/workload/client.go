@@ -98,8 +98,12 @@ func (s *Set) StartClients(st scenario.Step) error {
 			return slices.DeleteFunc(slices.Clone(hs), func(h check.Host) bool { return !runsServer(h) })
 		}
 	}
-	spec := clientSpec{keys: keys, maxPause: think, via: via, mix: defaultMix, sticky: st.Named["stick"] == "1", datacenter: st.Named["dc"]}
-	if dc := spec.datacenter; dc != "" && (s.world.Datacenters() == 0 || dc != "any" && s.world.DatacenterNamed(dc) == 0) {
+	spec := clientSpec{
+		keys: keys, maxPause: think, via: via, mix: defaultMix,
+		sticky: st.Named["stick"] == "1", datacenter: st.Named["dc"],
+	}
+	if dc := spec.datacenter; dc != "" &&
+		(s.world.Datacenters() == 0 || dc != "any" && s.world.DatacenterNamed(dc) == 0) {
 		return fmt.Errorf("dc=%s: unknown datacenter", dc)
 	}
 	if spec.size, err = st.Number("size"); err != nil || spec.size > kv.MaxValue {
@@ -120,7 +124,8 @@ func (s *Set) StartClients(st scenario.Step) error {
 func (s *Set) addClient(group int, spec clientSpec) {
 	name := fmt.Sprintf("c%d", len(s.clients)+1)
 	c := &client{
-		clientSpec: spec, Set: s, name: name, num: len(s.clients), group: group, rand: kernel.Stream(s.seed, "client "+name),
+		clientSpec: spec, Set: s, name: name, num: len(s.clients), group: group,
+		rand: kernel.Stream(s.seed, "client "+name),
 		faults: clientFaults{
 			kernel.Stream(s.seed, "impatience "+name), kernel.Stream(s.seed, "retry "+name),
 			kernel.Stream(s.seed, "old index "+name), kernel.Stream(s.seed, "client crash "+name),
@@ -411,7 +416,8 @@ func parseMix(s string) (mix, error) {
 			for _, typ := range requestTypes {
 				names = append(names, typ.name)
 			}
-			return nil, fmt.Errorf("mix=%s: %q is not KIND:WEIGHT; the kinds are %s", s, part, strings.Join(names, ", "))
+			return nil, fmt.Errorf("mix=%s: %q is not KIND:WEIGHT; the kinds are %s",
+				s, part, strings.Join(names, ", "))
 		}
 		m[i] = n
 		sum += n

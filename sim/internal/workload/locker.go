@@ -101,7 +101,10 @@ func (s *Set) StartLockers(st scenario.Step) (err error) {
 // addLocker starts a locker.
 func (s *Set) addLocker(group int, spec lockerSpec) {
 	name := fmt.Sprintf("l%d", len(s.lockers)+1)
-	l := &locker{lockerSpec: spec, Set: s, name: name, group: group, rand: kernel.Stream(s.seed, "locker "+name), strayRand: kernel.Stream(s.seed, "strays "+name)}
+	l := &locker{
+		lockerSpec: spec, Set: s, name: name, group: group, rand: kernel.Stream(s.seed, "locker "+name),
+		strayRand: kernel.Stream(s.seed, "strays "+name),
+	}
 	s.check.Sessions.Use()
 	s.lockers = append(s.lockers, l)
 	l.scheduleNext()
@@ -139,7 +142,8 @@ func (l *locker) newRequest(via check.Host) *LockOp {
 		l.writes++
 		op.Kind = []LockKind{LockWrite, LockWrite, LockDelete, LockDeleteTree}[l.strayRand.IntN(4)]
 		op.Key, op.Value = fmt.Sprintf("lock%d", 1+l.strayRand.IntN(l.keys)), fmt.Sprintf("%s-%d", l.name, l.writes)
-		if e, _ := view(via).KV.Get(op.Key, nil); l.cas && e != nil && op.Kind == LockWrite && l.strayRand.IntN(2) == 0 {
+		if e, _ := view(via).KV.Get(op.Key, nil); l.cas && e != nil &&
+			op.Kind == LockWrite && l.strayRand.IntN(2) == 0 {
 			op.Kind, op.CASIndex = LockCAS, e.ModifyIndex
 		}
 		return op

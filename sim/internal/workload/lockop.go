@@ -61,11 +61,15 @@ func (o *LockOp) Command() []byte {
 	case LockDestroy:
 		return state.KVCommand(kv.Command{Op: kv.OpSessionDestroy, Session: id})
 	case LockAcquire:
-		return state.KVCommand(kv.Command{Op: kv.OpAcquire, Key: o.Key, Flags: uint64(o.Flags), Value: []byte(id), Session: id})
+		return state.KVCommand(kv.Command{
+			Op: kv.OpAcquire, Key: o.Key, Flags: uint64(o.Flags), Value: []byte(id), Session: id,
+		})
 	case LockRelease:
 		return state.KVCommand(kv.Command{Op: kv.OpRelease, Key: o.Key, Value: []byte(id), Session: id})
 	}
-	op := map[LockKind]kv.Op{LockDelete: kv.OpDelete, LockDeleteTree: kv.OpDeleteTree, LockWrite: kv.OpSet, LockCAS: kv.OpCAS}[o.Kind]
+	op := map[LockKind]kv.Op{
+		LockDelete: kv.OpDelete, LockDeleteTree: kv.OpDeleteTree, LockWrite: kv.OpSet, LockCAS: kv.OpCAS,
+	}[o.Kind]
 	return state.KVCommand(kv.Command{Op: op, Key: o.Key, Value: []byte(o.Value), CAS: o.CASIndex})
 }
 

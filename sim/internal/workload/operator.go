@@ -47,7 +47,10 @@ func (s *Set) StartServices(st scenario.Step) error {
 // across the group's hosts.
 func (s *Set) addServices(n, numNames int, changeInterval time.Duration) error {
 	hs := s.groupHosts(s.world.Group())
-	o := &operator{Set: s, rand: kernel.Stream(s.seed, fmt.Sprintf("services %d", len(s.operators))), changeInterval: changeInterval}
+	o := &operator{
+		Set: s, rand: kernel.Stream(s.seed, fmt.Sprintf("services %d", len(s.operators))),
+		changeInterval: changeInterval,
+	}
 	for i := range n {
 		h, name := hs[i%len(hs)], fmt.Sprintf("s%d", 1+i%numNames)
 		a, err := s.world.Install(h, randomService(o.rand, name, fmt.Sprintf("%s-%d", name, len(h.Instances())+1)))
@@ -65,10 +68,14 @@ func (s *Set) addServices(n, numNames int, changeInterval time.Duration) error {
 
 // randomService returns a service definition with a random health check.
 func randomService(r *rand.Rand, name, id string) localcatalog.Service {
-	c := localcatalog.Check{Probe: localcatalog.Probe{Kind: localcatalog.KindTTL, TTL: time.Duration(5+r.IntN(10)) * time.Second}}
+	c := localcatalog.Check{
+		Probe: localcatalog.Probe{Kind: localcatalog.KindTTL, TTL: time.Duration(5+r.IntN(10)) * time.Second},
+	}
 	if r.IntN(2) == 0 {
 		interval := time.Duration(1+r.IntN(10)) * time.Second
-		c.Probe = localcatalog.Probe{Kind: localcatalog.KindHTTP, Target: "http://localhost/health", Interval: interval, Timeout: interval}
+		c.Probe = localcatalog.Probe{
+			Kind: localcatalog.KindHTTP, Target: "http://localhost/health", Interval: interval, Timeout: interval,
+		}
 	}
 	if r.IntN(3) == 0 {
 		c.Policy.DeregisterAfter = localcatalog.MinDeregisterAfter

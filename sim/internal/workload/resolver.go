@@ -37,7 +37,10 @@ func (s *Set) StartLookups(st scenario.Step) error {
 		return err
 	}
 	for range n {
-		r := &resolver{Set: s, rand: kernel.Stream(s.seed, fmt.Sprintf("resolver %d", len(s.resolvers)+1)), maxPause: think, useQueries: st.Named["queries"] == "1"}
+		r := &resolver{
+			Set: s, rand: kernel.Stream(s.seed, fmt.Sprintf("resolver %d", len(s.resolvers)+1)),
+			maxPause: think, useQueries: st.Named["queries"] == "1",
+		}
 		s.resolvers = append(s.resolvers, r)
 		s.world.After(kernel.Uniform(r.rand, 0, think), r.next)
 	}
@@ -77,7 +80,8 @@ func (r *resolver) query(h check.Host, service string) {
 		if sessions, _ := view(h).KV.Sessions(nil); bind && len(sessions) > 0 {
 			session = sessions[sessionPick%uint64(len(sessions))].ID
 		}
-		r.world.Submit(h.Agent(), CreateQuery(fmt.Sprintf("%s.%d", name, r.queriesCreated), name, service, session), func(server.Response) {})
+		r.world.Submit(h.Agent(), CreateQuery(fmt.Sprintf("%s.%d", name, r.queriesCreated),
+			name, service, session), func(server.Response) {})
 	})
 }
 
@@ -86,6 +90,8 @@ func (r *resolver) query(h check.Host, service string) {
 // fails over to the given datacenters.
 func CreateQuery(id, name, service, session string, failover ...string) []byte {
 	return state.CatalogCommand(catalog.Command{Op: catalog.OpCreateQuery, Query: &catalog.Query{
-		ID: id, Name: name, Session: session, Service: catalog.ServiceQuery{Service: service, Failover: catalog.QueryFailover{Datacenters: failover}},
+		ID: id, Name: name, Session: session, Service: catalog.ServiceQuery{
+			Service: service, Failover: catalog.QueryFailover{Datacenters: failover},
+		},
 	}})
 }

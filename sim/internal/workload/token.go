@@ -84,7 +84,8 @@ func (t *tokenWorkload) randomAgent() check.Agent {
 func (t *tokenWorkload) write(agent check.Agent, done func(), commands ...acl.Command) {
 	if len(commands) == 0 {
 		done()
-	} else if cmd, err := state.ACLCommand(commands[0]); err == nil && agent != nil && agent.Host().Agent() == agent && agent.Server() != nil {
+	} else if cmd, err := state.ACLCommand(commands[0]); err == nil && agent != nil &&
+		agent.Host().Agent() == agent && agent.Server() != nil {
 		t.world.Submit(agent, cmd, func(resp server.Response) {
 			if resp.Err == nil && resp.Result.OK {
 				t.world.After(0, func() { t.write(agent, done, commands[1:]...) })
@@ -103,11 +104,16 @@ func (t *tokenWorkload) create() {
 	for _, id := range []string{name + "a", name + "b"} {
 		policy := &acl.Policy{ID: id, Name: id}
 		for range 3 {
-			r := acl.Rule{Label: acl.Label{Resource: acl.Key, Prefix: t.rand.IntN(4) > 0, Name: t.randomName()}, Access: acl.Access(t.rand.IntN(4)), From: id}
+			r := acl.Rule{
+				Label:  acl.Label{Resource: acl.Key, Prefix: t.rand.IntN(4) > 0, Name: t.randomName()},
+				Access: acl.Access(t.rand.IntN(4)), From: id,
+			}
 			expected.Rules = append(expected.Rules, r)
-			policy.Rules += fmt.Sprintf("%s %q { policy = %q }\n", map[bool]string{false: "key", true: "key_prefix"}[r.Prefix], r.Name, r.Access)
+			policy.Rules += fmt.Sprintf("%s %q { policy = %q }\n",
+				map[bool]string{false: "key", true: "key_prefix"}[r.Prefix], r.Name, r.Access)
 		}
-		role.Policies, commands = append(role.Policies, acl.Link{ID: id}), append(commands, acl.Put(acl.OpCreate, policy))
+		role.Policies = append(role.Policies, acl.Link{ID: id})
+		commands = append(commands, acl.Put(acl.OpCreate, policy))
 	}
 	toDelete := []acl.Ref{acl.RefOf(token), acl.RefOf(role)}[t.rand.IntN(2)]
 	t.write(t.randomAgent(), func() {
@@ -124,7 +130,9 @@ func (t *tokenWorkload) revoke(expected *check.Token, toDelete acl.Ref) {
 	t.world.After(kernel.Uniform(t.rand, 0, maxTokenLifetime), func() {
 		if expected.Revoked == 0 && !t.stopped {
 			expected.Revoking = true
-			t.write(t.randomAgent(), func() { expected.Revoked = cmp.Or(expected.Revoked, t.world.Now()) }, acl.Command{Op: acl.OpDelete, Delete: []acl.Ref{toDelete}})
+			t.write(t.randomAgent(), func() { expected.Revoked = cmp.Or(expected.Revoked, t.world.Now()) }, acl.Command{
+				Op: acl.OpDelete, Delete: []acl.Ref{toDelete},
+			})
 			t.revoke(expected, toDelete)
 		}
 	})
@@ -137,9 +145,14 @@ func (t *tokenWorkload) use() {
 	if agent == nil || len(t.issued) == 0 {
 		return
 	}
-	u := check.Use{Token: t.issued[len(t.issued)-1-t.rand.IntN(min(len(t.issued), maxRecentTokens))], Begin: t.world.Now(), Trust: t.trust}
+	u := check.Use{
+		Token: t.issued[len(t.issued)-1-t.rand.IntN(min(len(t.issued), maxRecentTokens))],
+		Begin: t.world.Now(), Trust: t.trust,
+	}
 	// Request Read, List or Write access; level 0 is Deny.
-	u.Question = acl.Request{Resource: acl.Key, Access: acl.Access(1 + t.rand.IntN(3)), Name: t.randomName(), Tree: t.rand.IntN(4) == 0}
+	u.Question = acl.Request{
+		Resource: acl.Key, Access: acl.Access(1 + t.rand.IntN(3)), Name: t.randomName(), Tree: t.rand.IntN(4) == 0,
+	}
 	authorize := func(id acl.Identity, current bool) {
 		u.Current, u.Known, u.Allowed = current, len(id.Rules) > 0, acl.Decide(id.Rules, false, u.Question).Allow
 		t.world.LogEvent(agent.Host().Name(), aclDecision(u))

@@ -42,7 +42,10 @@ func (s *Set) StartUsers(st scenario.Step) error {
 	s.check.Stores.Model()
 	for range n {
 		name := fmt.Sprintf("u%d", len(s.users)+1)
-		u := &user{Set: s, name: name, group: s.world.Group(), rand: kernel.Stream(s.seed, "user "+name), maxPause: think, doesRestores: st.Named["restores"] == "1"}
+		u := &user{
+			Set: s, name: name, group: s.world.Group(), rand: kernel.Stream(s.seed, "user "+name),
+			maxPause: think, doesRestores: st.Named["restores"] == "1",
+		}
 		if s.History {
 			u.historyRand = kernel.Stream(s.seed, "history "+name)
 		}
@@ -70,7 +73,8 @@ func (u *user) next() {
 	if v := view(via); u.rand.IntN(20) == 0 { // not modeled; checked only by comparing servers
 		config := v.AutopilotConfig()
 		config.MaxTrailingLogs = 250 + u.rand.Uint64N(3)
-		u.world.Submit(via.Agent(), state.CASAutopilotCommand(config, v.Autopilot.ModifyIndex), func(server.Response) {})
+		u.world.Submit(via.Agent(), state.CASAutopilotCommand(config,
+			v.Autopilot.ModifyIndex), func(server.Response) {})
 	}
 	for n := 1 + u.rand.IntN(4); n > 0 && via.Agent() != nil; n-- {
 		u.submit(via.Agent(), model.Draw(u.rand, view(via)))

@@ -27,7 +27,9 @@ const minTimeAfterFault = 10 * time.Second
 func (f Fault) addTo(s *scenario.Scenario, seed uint64) (*scenario.Scenario, error) {
 	var finishTimes []time.Duration
 	// Ignore errors here; the run with the fault will report an invalid step.
-	r, _ := world.Play(s, world.Options{Seed: seed, Done: &finishTimes, Until: f.At + minTimeAfterFault, MaxEvents: maxEvents})
+	r, _ := world.Play(s, world.Options{
+		Seed: seed, Done: &finishTimes, Until: f.At + minTimeAfterFault, MaxEvents: maxEvents,
+	})
 	lines := strings.Split(strings.TrimRight(s.Text, "\n"), "\n")
 	pos := len(lines)
 	if i, _ := slices.BinarySearch(finishTimes, f.At); i < len(s.Steps) {

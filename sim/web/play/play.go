@@ -87,7 +87,8 @@ func (r *Reply) run(req Request) error {
 	var x *story.Explanation
 	if f := result.Failure; f != nil {
 		r.Rule, r.Detail = f.Rule, f.Detail
-		if f.Invariant().Section != "the scenario" { // for an unmet expectation, the whole run is more useful than an explanation
+		if f.Invariant().Section != "the scenario" {
+			// for an unmet expectation, the whole run is more useful than an explanation
 			if x, _, err = world.ExplainRun(s, o, result); err != nil {
 				return err
 			}

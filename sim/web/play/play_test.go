@@ -55,7 +55,9 @@ func TestFaultFiresOnTimeWithoutChangingEarlierEvents(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs whole scenarios")
 	const text = "servers 5\nexpect leader\npartition halves\nwait 2s\nmark healed\nheal\nat 3s put a 1 outcome=any\n"
 	before := Run(Request{Text: text, Seed: "1"})
-	for _, at := range []time.Duration{100 * time.Millisecond, 1500 * time.Millisecond, 4 * time.Second, before.Virtual + time.Microsecond} {
+	for _, at := range []time.Duration{
+		100 * time.Millisecond, 1500 * time.Millisecond, 4 * time.Second, before.Virtual + time.Microsecond,
+	} {
 		r := Run(Request{Text: text, Seed: "1", Fault: &Fault{at, "isolate n2"}})
 		past, _, fired := strings.Cut(r.Trace, fmt.Sprintf("%12.6f  --     isolate n2\n", at.Seconds()))
 		if !fired || !strings.HasPrefix(before.Trace, past) || r.Rule == "" && r.Virtual < at+minTimeAfterFault/2 {

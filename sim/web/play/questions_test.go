@@ -78,7 +78,8 @@ func (q posed) outcome() (kind, outcome string) {
 			if e.Kind != story.Lead || index <= e.Log.Compacted {
 				continue
 			}
-			if i := slices.IndexFunc(e.Log.Runs, func(r story.TermRun) bool { return r.Last >= index }); i < 0 || e.Log.Runs[i].Term != term {
+			if i := slices.IndexFunc(e.Log.Runs, func(r story.TermRun) bool { return r.Last >= index }); i < 0 ||
+				e.Log.Runs[i].Term != term {
 				return "entry", "Yes"
 			}
 			if q.Answer[0] == "No" {
@@ -87,7 +88,9 @@ func (q posed) outcome() (kind, outcome string) {
 		}
 		return "entry", outcome
 	case q.event.Kind == story.Request:
-		if slices.ContainsFunc(q.until(story.Start, story.Heal), func(e story.Event) bool { return e.About.Asked == q.event.ID && !e.About.Failed }) {
+		if slices.ContainsFunc(q.until(story.Start, story.Heal), func(e story.Event) bool {
+			return e.About.Asked == q.event.ID && !e.About.Failed
+		}) {
 			return "write", "Yes"
 		}
 		healing := slices.ContainsFunc(q.record.Events[:q.event.ID], func(e story.Event) bool {
@@ -100,7 +103,8 @@ func (q posed) outcome() (kind, outcome string) {
 	}
 	suspect := strings.TrimPrefix(q.event.About.Label, "suspects ")
 	for _, e := range q.until(story.Start, story.Heal, story.Crash, story.Cut) {
-		if answer := map[string]string{suspect + " is alive": "Yes", suspect + " is dead": "No"}[e.About.Label]; answer != "" && e.Host == q.event.Host {
+		if answer := map[string]string{suspect + " is alive": "Yes", suspect + " is dead": "No"}[e.About.Label]; answer != "" &&
+			e.Host == q.event.Host {
 			return "suspicion", answer
 		}
 	}
@@ -115,8 +119,12 @@ func randomFaults(seed uint64) string {
 	for range 6 {
 		a := rnd.IntN(n)
 		this, other := fmt.Sprint("n", a+1), fmt.Sprint("n", (a+1+rnd.IntN(n-1))%n+1)
-		faults := []string{"crash " + this, "isolate " + this, "cut " + this + " " + other, "cut " + this + " -> " + other, "isolate n1,n2", "heal", "restart all"}
-		lines = append(lines, faults[rnd.IntN(len(faults))], "put k v nowait=1 outcome=any via "+[]string{"n1", other}[rnd.IntN(2)], "wait 700ms")
+		faults := []string{
+			"crash " + this, "isolate " + this, "cut " + this + " " + other, "cut " + this + " -> " + other,
+			"isolate n1,n2", "heal", "restart all",
+		}
+		lines = append(lines, faults[rnd.IntN(len(faults))],
+			"put k v nowait=1 outcome=any via "+[]string{"n1", other}[rnd.IntN(2)], "wait 700ms")
 	}
 	return strings.Join(lines, "\n") + "\nheal\nrestart all\nwait 1s\n"
 }
@@ -131,7 +139,8 @@ func TestAnswersMatchWhatHappens(t *testing.T) {
 			switch kind, outcome := q.outcome(); {
 			case outcome == "":
 			case !slices.Contains(q.Answer, outcome):
-				t.Errorf("seed %d at %v: %s\nanswer %v, but the outcome is %s\n%s\n%s", seed, q.event.At, q.Text, q.Answer, outcome, q.Reasons, text)
+				t.Errorf("seed %d at %v: %s\nanswer %v, but the outcome is %s\n%s\n%s",
+					seed, q.event.At, q.Text, q.Answer, outcome, q.Reasons, text)
 			case q.Multiple:
 				confirmed[kind]++
 			default:

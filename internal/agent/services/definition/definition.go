@@ -74,8 +74,9 @@ func checkFrom(d api.CheckDefinition, from localcatalog.Source, w *warnings) (lo
 			SuccessBeforePassing:   w.clamp("success_before_passing", d.SuccessBeforePassing, 0, maxValue),
 			FailuresBeforeWarning:  w.clamp("failures_before_warning", d.FailuresBeforeWarning, 0, maxValue),
 			FailuresBeforeCritical: w.clamp("failures_before_critical", d.FailuresBeforeCritical, 0, maxValue),
-			DeregisterAfter:        w.optionalDuration("deregister_critical_service_after", time.Duration(d.DeregisterCriticalServiceAfter)),
-			OutputMax:              w.clamp("output_max_size", d.OutputMaxSize, 0, maxValue),
+			DeregisterAfter: w.optionalDuration("deregister_critical_service_after",
+				time.Duration(d.DeregisterCriticalServiceAfter)),
+			OutputMax: w.clamp("output_max_size", d.OutputMaxSize, 0, maxValue),
 		},
 		Source: from,
 	}, err

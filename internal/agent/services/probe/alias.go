@@ -27,7 +27,8 @@ func (r *Runner) nodeAlias(ctx context.Context, def localcatalog.Check) (status,
 	status = catalog.Passing
 	var reasons []string
 	for _, c := range v.Checks {
-		if (c.ServiceID == "" || c.ServiceID == p.Target) && c.Type != string(localcatalog.KindAlias) && c.Status != catalog.Passing {
+		if (c.ServiceID == "" || c.ServiceID == p.Target) && c.Type != string(localcatalog.KindAlias) &&
+			c.Status != catalog.Passing {
 			status = localcatalog.WorseStatus(status, c.Status)
 			reasons = append(reasons, c.CheckID+" is "+c.Status)
 		}

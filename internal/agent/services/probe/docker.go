@@ -36,7 +36,9 @@ import (
 //
 // A command that times out keeps running in the container, because the API has no way
 // to stop it. Source: Docker Engine API, sections Exec and ContainerAttach.
-func (pr prober) dockerCheck(ctx context.Context, host string, p *localcatalog.Probe, limit int) (status, output string) {
+func (pr prober) dockerCheck(
+	ctx context.Context, host string, p *localcatalog.Probe, limit int,
+) (status, output string) {
 	out := &tail{limit: limit}
 	code, err := pr.newDocker(host).run(ctx, p, out)
 	switch {
@@ -84,7 +86,9 @@ func (d *dockerClient) run(ctx context.Context, p *localcatalog.Probe, w io.Writ
 		return 0, err
 	}
 	exec := "/exec/" + url.PathEscape(created.ID)
-	err = d.do(ctx, http.MethodPost, exec+"/start", map[string]any{}, func(r *http.Response) error { return demultiplex(w, r.Body) })
+	err = d.do(ctx, http.MethodPost, exec+"/start", map[string]any{}, func(r *http.Response) error {
+		return demultiplex(w, r.Body)
+	})
 	if err != nil {
 		return 0, err
 	}

@@ -101,7 +101,8 @@ func TestHangingDockerCheckIsCritical(t *testing.T) {
 	if err == nil || out.String() != "begun" {
 		t.Errorf("run() = %v with output %q, want an error and the partial output", err, out)
 	}
-	if status, output := testProber.dockerCheck(t.Context(), "unix:///nowhere", &localcatalog.Probe{Target: "web"}, 200); status != catalog.Critical || !strings.Contains(output, "/nowhere") {
+	if status, output := testProber.dockerCheck(t.Context(), "unix:///nowhere", &localcatalog.Probe{Target: "web"},
+		200); status != catalog.Critical || !strings.Contains(output, "/nowhere") {
 		t.Errorf("without a daemon: got %s %q, want critical with the socket path", status, output)
 	}
 }

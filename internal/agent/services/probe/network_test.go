@@ -147,7 +147,8 @@ func TestUDPPassesOnResponse(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() { <-received; cancel() }()
-	if status, output := testProber.udpCheck(ctx, p); status != catalog.Critical || output != "UDP connect "+p.Target+": timed out waiting for a response" {
+	if status, output := testProber.udpCheck(ctx, p); status != catalog.Critical ||
+		output != "UDP connect "+p.Target+": timed out waiting for a response" {
 		t.Errorf("no response: got %s %q", status, output)
 	}
 	l.Close()
@@ -261,7 +262,8 @@ func TestGRPCDoesNotLeakConnections(t *testing.T) {
 	for range 20 { // a just-canceled stream keeps its connection busy only in some runs
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() { <-received; cancel() }()
-		if status, output := testProber.grpcCheck(ctx, &localcatalog.Probe{Target: srv.Listener.Addr().String()}); status != catalog.Critical {
+		if status, output := testProber.grpcCheck(ctx,
+			&localcatalog.Probe{Target: srv.Listener.Addr().String()}); status != catalog.Critical {
 			t.Fatalf("hanging server: got %s %s, want critical", status, output)
 		}
 		<-closed
@@ -271,10 +273,12 @@ func TestGRPCDoesNotLeakConnections(t *testing.T) {
 func TestGRPCToNonGRPCServerIsCritical(t *testing.T) {
 	plain := httptest.NewServer(http.NotFoundHandler())
 	defer plain.Close()
-	if status, _ := testProber.grpcCheck(t.Context(), &localcatalog.Probe{Target: plain.Listener.Addr().String()}); status != catalog.Critical {
+	if status, _ := testProber.grpcCheck(t.Context(),
+		&localcatalog.Probe{Target: plain.Listener.Addr().String()}); status != catalog.Critical {
 		t.Errorf("HTTP/1 server: got %s", status)
 	}
-	if status, _ := testProber.grpcCheck(t.Context(), &localcatalog.Probe{Target: "127.0.0.1:1", TLS: localcatalog.TLS{Use: true}}); status != catalog.Critical {
+	if status, _ := testProber.grpcCheck(t.Context(),
+		&localcatalog.Probe{Target: "127.0.0.1:1", TLS: localcatalog.TLS{Use: true}}); status != catalog.Critical {
 		t.Errorf("no server: got %s", status)
 	}
 }

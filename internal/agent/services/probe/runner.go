@@ -55,7 +55,10 @@ type Runner struct {
 
 // New returns a Runner with no checks.
 func New(opt Options) *Runner {
-	return &Runner{opt: opt, probe: prober{opt.Network, opt.TLS}.probe, scriptSlots: make(chan struct{}, maxScripts), runs: map[string]context.CancelFunc{}}
+	return &Runner{
+		opt: opt, probe: prober{opt.Network, opt.TLS}.probe, scriptSlots: make(chan struct{}, maxScripts),
+		runs: map[string]context.CancelFunc{},
+	}
 }
 
 // Start starts running the check, replacing any check with the same ID. It ignores
@@ -176,7 +179,8 @@ func (r *Runner) run(ctx context.Context, def localcatalog.Check) bool {
 		r.opt.Report(def.ID, status, output)
 		return true
 	}
-	r.opt.Report(def.ID, catalog.Critical, fmt.Sprintf("Timed out (%v) running check, and it cannot be killed: it may be blocked on a disk or a network file system", def.Probe.Timeout))
+	r.opt.Report(def.ID, catalog.Critical, fmt.Sprintf(
+		"Timed out (%v) running check, and it cannot be killed: it may be blocked on a disk or a network file system", def.Probe.Timeout))
 	select {
 	case <-done:
 		return true

@@ -134,7 +134,8 @@ func TestUnkillableRunIsCritical(t *testing.T) {
 		}
 		time.Sleep(10 * time.Minute)
 		if rec.count() != maxScripts || runs.Load() != maxScripts || !strings.Contains(rec.last, "critical Timed out (1m0s)") {
-			t.Errorf("got %d reports from %d runs, last %q; want one run and one critical report per check", rec.count(), runs.Load(), rec.last)
+			t.Errorf("got %d reports from %d runs, last %q; want one run and one critical report per check",
+				rec.count(), runs.Load(), rec.last)
 		}
 		if len(r.scriptSlots) > 0 {
 			t.Errorf("%d scripts still count as running", len(r.scriptSlots))
@@ -214,7 +215,10 @@ func TestConcurrentScriptsAreLimited(t *testing.T) {
 }
 
 func TestScriptsRunOnlyIfAllowed(t *testing.T) {
-	file := localcatalog.Check{ID: "c", Source: localcatalog.FromFile, Probe: localcatalog.Probe{Kind: localcatalog.KindScript, Interval: time.Hour, Timeout: time.Minute}}
+	file := localcatalog.Check{
+		ID: "c", Source: localcatalog.FromFile,
+		Probe: localcatalog.Probe{Kind: localcatalog.KindScript, Interval: time.Hour, Timeout: time.Minute},
+	}
 	api := file
 	api.Source = localcatalog.FromAPI
 	dockerDef := file
@@ -254,7 +258,9 @@ func TestDisabledServiceScriptIsCritical(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, rec := newTestRunner(0)
 		r.opt.Scripts, r.opt.LocalScripts = false, false
-		r.Start(localcatalog.Check{ID: "c", ServiceID: "web", Probe: localcatalog.Probe{Kind: localcatalog.KindScript, Interval: time.Second}})
+		r.Start(localcatalog.Check{
+			ID: "c", ServiceID: "web", Probe: localcatalog.Probe{Kind: localcatalog.KindScript, Interval: time.Second},
+		})
 		synctest.Wait()
 		r.Close()
 		if want := "c critical " + DisabledOutput; rec.last != want {

@@ -27,9 +27,13 @@ const maxInFlight = 16384
 // flight. It waits in lane, which may be nil, before it starts each request.
 //
 // When draining is closed, Serve says goodbye, but serves on until the client disconnects.
-func Serve(ctx context.Context, conn net.Conn, h http.Handler, lane *pace.Lane, draining <-chan struct{}, log *slog.Logger) error {
+func Serve(
+	ctx context.Context, conn net.Conn, h http.Handler, lane *pace.Lane, draining <-chan struct{}, log *slog.Logger,
+) error {
 	ctx, cancel := context.WithCancelCause(ctx)
-	s := &serverConn{ctx: ctx, handler: h, log: log, remote: conn.RemoteAddr().String(), queue: make(chan []byte, queueLength)}
+	s := &serverConn{
+		ctx: ctx, handler: h, log: log, remote: conn.RemoteAddr().String(), queue: make(chan []byte, queueLength),
+	}
 	s.maxRead = cmp.Or(sizes.From(ctx).MuxRead, MaxRead)
 	stop := context.AfterFunc(ctx, func() { conn.Close() }) // stops writeLoop and receive
 	defer stop()
