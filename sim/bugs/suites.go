@@ -19,7 +19,7 @@ const (
 	faultTestPackage = "internal/faulttest"
 	faultTestName    = "TestRandomFaults"
 
-	simulatorSeeds = 100 // as many as .ci/run tries
+	simulatorSeeds = 100
 )
 
 // A suiteBuilder makes suites from the project's tests. It builds their programs on first
