@@ -39,7 +39,7 @@ func parseToken(bearer string) (t signedToken, err error) {
 	}
 	t.alg, _ = header["alg"].(string)
 	t.kid, _ = header["kid"].(string)
-	t.signingInput = []byte(parts[0]+"."+parts[1])
+	t.signingInput = []byte(parts[0] + "." + parts[1])
 	t.payload = decodeBase64(parts[1])
 	t.signature = decodeBase64(parts[2])
 	return t, nil
