@@ -205,6 +205,9 @@ func (p *Pool) ApplyEffects(e swim.Effects) {
 		p.SendTime.AddSince(start)
 	}
 	p.port.StartStreams(context.Background(), e.Streams, p.handleStreamReply)
+	if len(e.Joins) > 0 && len(e.Events) > 0 {
+		p.storeMembers() // see handleStream
+	}
 	for _, j := range e.Joins {
 		for _, c := range p.joins[j.Addr] {
 			c <- j.Err
@@ -264,14 +267,20 @@ func (p *Pool) handleEvents(events []swim.Event) {
 // publishMembers updates the list that Members returns, and notifies Events.OnChange
 // and persistMembers.
 func (p *Pool) publishMembers() {
-	all := p.core.Members()
-	listed := slices.DeleteFunc(slices.Clone(all), func(m swim.Member) bool { return m.State == swim.Pruned })
-	p.members.Store(&listed)
-	p.counts.Store(countMembers(listed))
+	all := p.storeMembers()
 	if p.events.OnChange != nil {
 		p.events.OnChange(all)
 	}
 	slowlock.Wake(p.changed) // wakes persistMembers
+}
+
+// storeMembers updates the list that Members returns. It returns all members, even pruned ones.
+func (p *Pool) storeMembers() []swim.Member {
+	all := p.core.Members()
+	listed := slices.DeleteFunc(slices.Clone(all), func(m swim.Member) bool { return m.State == swim.Pruned })
+	p.members.Store(&listed)
+	p.counts.Store(countMembers(listed))
+	return all
 }
 
 // handlePacket, handleStream and handleStreamReply pass incoming messages from the port
@@ -281,7 +290,11 @@ func (p *Pool) handlePacket(from netip.AddrPort, b []byte) {
 }
 
 func (p *Pool) handleStream(ctx context.Context, from netip.AddrPort, b []byte) (reply []byte, err error) {
-	loopErr := p.Loop.Call(ctx, func(now time.Duration) { reply, err = p.core.StreamRequest(now, from, b) })
+	loopErr := p.Loop.Call(ctx, func(now time.Duration) {
+		if reply, err = p.core.StreamRequest(now, from, b); p.core.HasEffects() {
+			p.storeMembers() // once a join has returned, both sides list each other
+		}
+	})
 	return reply, cmp.Or(loopErr, err)
 }
 

@@ -120,3 +120,21 @@ func TestHundredMembersOnRealSockets(t *testing.T) {
 	})
 	t.Logf("all members detected the failure after %v", time.Since(start).Round(time.Millisecond))
 }
+
+// A program may list the members of either agent as soon as its join has returned.
+func TestBothSidesListEachOtherWhenJoinReturns(t *testing.T) {
+	log, prefix := slog.New(slog.DiscardHandler), loopback.Net(t)
+	seed, joiner := startMember(t, prefix, 1, log), startMember(t, prefix, 2, log)
+	// The seed's loop is slow to apply effects: here it never does.
+	if err := seed.Loop.Call(t.Context(), func(time.Duration) { seed.Loop.Flush = func(time.Duration) {} }); err != nil {
+		t.Fatal(err)
+	}
+	if err := joiner.requestJoin(t.Context(), seed.Members()[0].Addr); err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range []*socketMember{seed, joiner} {
+		if got := m.Members(); len(got) != 2 {
+			t.Errorf("%s lists %v, want both members", m.name, got)
+		}
+	}
+}
