@@ -66,7 +66,7 @@ var checkCases = []checkCase{
 	{localcatalog.KindH2Ping, "cccccc", `"h2ping":"HOST:443"`},
 	{localcatalog.KindDocker, "pwcccc", `"docker_container_id":"app","args":["check"]`},
 	{localcatalog.KindDocker, "cccccc", `"docker_container_id":"unknown","args":["check"]`},
-	// A script cannot hang here, because virtual time stands still while a real process runs.
+	// A script cannot hang here, because virtual time does not advance while a real process runs.
 	{localcatalog.KindScript, "pwcccc", `"args":["sh",SCRIPT]`},
 	{localcatalog.KindTTL, "pwcccc", `"ttl":"6s"`}, // a hung or stopped target does not report
 	{localcatalog.KindAlias, "pwcccc", `"alias_service":"app-0"`},

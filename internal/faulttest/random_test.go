@@ -159,7 +159,7 @@ func simulate(t *testing.T, seed uint64, l layout, scenario func(*operator)) *ru
 	return r
 }
 
-// watchForHang panics if virtual time stands still for two minutes of real time, until stop
+// watchForHang panics if virtual time does not advance for two minutes of real time, until stop
 // is called. Virtual time does not advance while a goroutine spins or waits for a sync.Mutex.
 func watchForHang(seed uint64, virtualSeconds *atomic.Int64) (stop func()) {
 	ctx, stop := context.WithCancel(context.Background())

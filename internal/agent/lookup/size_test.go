@@ -19,7 +19,7 @@ func TestEachKindIsCachedInItsGroup(t *testing.T) {
 	}
 }
 
-// Whoever registers a service controls these strings, so each must count toward the limit.
+// These strings come from service registrations, so each must count toward the limit.
 func TestSizeCountsEveryString(t *testing.T) {
 	s := strings.Repeat("x", 1<<16)
 	list, pairs := []string{s, s}, map[string]string{"a": s, s: "b"}
